@@ -84,7 +84,7 @@ type Call struct {
 	mediaDeadline time.Time       // when the call ends unless its media comes back; zero while it flows
 	awaySince     time.Time
 
-	Commit     []byte // the caller's commitment to its key
+	Commit     []byte // the caller's commitment to its key: a hash, sent before the key is revealed
 	PeerKey    []byte // the other side's public key, once it has arrived
 	PeerRandom []byte // from the invite or the answer; nil if the other client sends none
 	Ready      bool   // both keys are exchanged: the reveal was sent or received

@@ -30,6 +30,7 @@ type Calls struct {
 	sides map[side]*Call
 }
 
+// A side identifies one user's side of a call.
 type side struct {
 	user identity.UserID
 	call CallID
@@ -90,8 +91,8 @@ func (c *Calls) All() (out []Call) {
 	return out
 }
 
-// Reach records whether a route to the other side's node can carry voice. An accepted call survives
-// for LostTime without one.
+// Reach records whether a route to the other side's node can carry voice. An accepted call
+// survives for LostTime without such a route.
 func (c *Calls) Reach(now time.Time, user identity.UserID, id CallID, reachable bool) (effects []Effect) {
 	call, ok := c.sides[side{user, id}]
 	if !ok || call.State != StateAccepted || call.Away == !reachable {
@@ -109,8 +110,9 @@ func randomFits(b []byte) bool { return len(b) == 0 || len(b) == RandomSize }
 
 var errRandom = fmt.Errorf("media: random bytes are left out, or %d: %w", RandomSize, ErrInvalid)
 
-// Start begins a call. The commitment to the caller's key covers the call ID, so the caller chooses
-// id. If id is zero, Start picks a random one.
+// Start begins a call. The caller first sends only commit, a hash of its key, and reveals the
+// key after the answer. The hash covers the call ID, so the caller chooses id. If id is zero,
+// Start picks a random one.
 func (c *Calls) Start(now time.Time, user identity.UserID, in identity.Conversation, id CallID, commit, random []byte) (Effect, error) {
 	switch {
 	case in.Kind != identity.Direct:
@@ -183,17 +185,17 @@ func (c *Calls) Connected(user identity.UserID, id CallID) (Effect, bool) {
 	return Effect{Call: *call}, first
 }
 
-// Lost records that a side's media has stopped. If left is set, the client closed its connection. A
-// client does that when it hangs up, possibly before its request to end the call arrives, so the
-// call continues for LeftTime. A connection that broke gets LostTime, in which the client can
-// reconnect from another network.
-func (c *Calls) Lost(now time.Time, user identity.UserID, id CallID, left bool) {
+// Lost records that a side's media has stopped. If closed is set, the client closed its
+// connection. A client does that when it hangs up, possibly before its request to end the call
+// arrives, so the call continues for LeftTime. A connection that broke gets LostTime, in which
+// the client can reconnect from another network.
+func (c *Calls) Lost(now time.Time, user identity.UserID, id CallID, closed bool) {
 	call, ok := c.sides[side{user, id}]
 	if !ok {
 		return
 	}
 	end := now.Add(LostTime)
-	if left {
+	if closed {
 		end = now.Add(LeftTime)
 	}
 	if call.mediaDeadline.IsZero() || end.Before(call.mediaDeadline) {
@@ -224,9 +226,9 @@ func (c *Calls) EndAll(now time.Time, user identity.UserID) (effects []Effect) {
 	return effects
 }
 
-// endState returns the final state of a call that ends for reason. If own is set, this side ended
-// it.
-func endState(call *Call, reason Reason, own bool) State {
+// endState returns the final state of a call that ends for the given reason. endedHere is true
+// if this side ended the call.
+func endState(call *Call, reason Reason, endedHere bool) State {
 	switch {
 	case call.State == StateAccepted && (reason == ReasonLost || reason == ReasonKeys),
 		(call.Outgoing || call.State == StateAccepted) && (reason == ReasonNoLink || reason == ReasonPolicy):
@@ -237,7 +239,7 @@ func endState(call *Call, reason Reason, own bool) State {
 		return StateDeclined
 	case reason == ReasonTimeout:
 		return StateMissed
-	case own == call.Outgoing:
+	case endedHere == call.Outgoing:
 		return StateCancelled // the caller gave up
 	}
 	return StateMissed // the callee went away

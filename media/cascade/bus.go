@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// settleEvery is the minimum interval between two calls of settle.
+// settleEvery is the minimum interval between two calls of Bus.settle, which applies pending changes.
 const settleEvery = 20 * time.Millisecond
 
 // Config configures a Bus. All fields except Self may be nil.
@@ -23,8 +23,8 @@ type Config struct {
 	// Dial is called to request links to neighbours that have none, because slow links close when
 	// idle. It must not block.
 	Dial func()
-	// Lost is called when no responsive route to a subscribed node remains. A neighbour that was
-	// unreachable may have one, and is worth dialling. It must not block.
+	// Lost is called when no responsive route to a subscribed node remains. A neighbour that
+	// was unreachable may have such a route, and is worth dialling. Lost must not block.
 	Lost func()
 	Log  *slog.Logger
 }
@@ -49,13 +49,13 @@ type Bus struct {
 	members    map[Topic][]*Member
 	joins      uint64 // number of calls of Join that succeeded
 	lastJoin   hop.Time
-	table      table
-	flows      flows
-	viewing    viewing
-	doubts     map[short]hop.Time // when a doubt about each node was last forwarded
+	table      table              // the best route to each subscribed node
+	flows      flows              // the streams that pass through this node
+	viewing    viewing            // video requests to and from this node
+	doubts     map[short]hop.Time // when a doubt (a report that a node does not answer) was last forwarded, by node
 	timer      alarm
 	lastSettle hop.Time
-	changed    bool // settle has work to do
+	changed    bool // Bus.settle has changes to apply
 	callDial   bool // call Config.Dial after unlocking
 	callLost   bool // call Config.Lost after unlocking
 }
@@ -71,7 +71,7 @@ func New(c Config) *Bus {
 	b.viewing = viewing{map[nodeTopic]viewer{}, map[nodeTopic]hop.Time{}}
 	b.timer.ring = func() {
 		defer b.flushAndUnlock(b.lock())
-		b.timer.at, b.changed = 0, true
+		b.timer.deadline, b.changed = 0, true
 	}
 	return b
 }
@@ -136,8 +136,9 @@ func (b *Bus) flushAndUnlock(now hop.Time) {
 	}
 }
 
-// settle applies all pending changes to routes, adverts, members and flows. Changes are batched so
-// that a neighbour that makes many costs no more than one that makes few.
+// settle applies all pending changes to routes, route adverts, members and flows. Changes are
+// batched, so that a neighbour that makes many changes causes no more work than one that makes
+// few.
 func (b *Bus) settle(now hop.Time) {
 	b.lastSettle, b.changed = now, false
 	next := b.expireRoutes(now)
@@ -160,19 +161,19 @@ func (b *Bus) settle(now hop.Time) {
 	b.timer.set(now, min(next, b.renewWants(now), b.maintainFlows(now)))
 }
 
-// An alarm is a timer that calls ring at the earliest of the times passed to set. The ring function
-// must reset at to 0.
+// An alarm is a timer that calls its ring function at the earliest of the times passed to the
+// method set. The ring function must reset the deadline to 0.
 type alarm struct {
-	ring  func()
-	timer *time.Timer
-	at    hop.Time // 0 if not set
+	ring     func()
+	timer    *time.Timer
+	deadline hop.Time // 0 if not set
 }
 
 func (a *alarm) set(now, at hop.Time) {
-	if at == hop.Never || a.at != 0 && a.at <= at {
+	if at == hop.Never || a.deadline != 0 && a.deadline <= at {
 		return
 	}
-	a.at = at
+	a.deadline = at
 	if a.timer == nil {
 		a.timer = time.AfterFunc(at-now, a.ring)
 	} else {

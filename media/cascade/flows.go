@@ -9,6 +9,9 @@ import (
 	"outrider/mesh/identity"
 )
 
+// Limits and timeouts of flows. A flow is one stream as this node forwards it. On each link, a
+// number called a label identifies the flow. A feed is a flow's input from one neighbour, and
+// an early frame is one that arrived before its label was announced.
 const (
 	maxOwnFlows    = 4096    // flows that originate at this node
 	maxFeeds       = 4096    // incoming labels per neighbour
@@ -26,8 +29,8 @@ const (
 // voiceWait is the longest queueing delay at which a voice frame is still sent.
 const voiceWait = 300 * time.Millisecond
 
-// claims holds the queueing delay that each class tolerates on a link. A class that tolerates less
-// is dropped sooner, which leaves the link to the others.
+// claims holds the queueing delay that each class tolerates on a link. Frames of a class that
+// tolerates less are dropped sooner, which leaves the link to the other classes.
 var claims = [...]hop.Claim{
 	Alert:     {Wait: 800 * time.Millisecond},
 	Voice:     {Wait: voiceWait},
@@ -57,7 +60,8 @@ type ownKey struct {
 }
 
 // A flow is this node's forwarding state for one stream. Its frames originate here or arrive on
-// feeds. They leave on one branch for each link that leads to a destination.
+// feeds. They leave on branches, one for each link that leads to a destination. Choosing the
+// branches is called planning.
 type flow struct {
 	flowID
 	kind
@@ -117,7 +121,7 @@ type flows struct {
 	all     map[flowID]*flow
 	own     map[ownKey]*flow
 	keeping map[*flow]bool // flows that have kept frames
-	stale   map[*flow]bool // flows for the next settle to plan again
+	stale   map[*flow]bool // flows to plan again when the bus next applies its changes
 	kept    int            // bytes of all kept frames
 	version uint64         // incremented to invalidate the plans of all flows
 	sweepAt hop.Time       // when to look for idle flows next
@@ -127,7 +131,7 @@ func (s *flows) init() {
 	*s = flows{all: map[flowID]*flow{}, own: map[ownKey]*flow{}, keeping: map[*flow]bool{}, stale: map[*flow]bool{}, version: 1}
 }
 
-// replanSoon makes the next settle plan the branches of f again.
+// replanSoon schedules new planning of the flow's branches, for the next call of Bus.settle.
 func (b *Bus) replanSoon(f *flow) {
 	f.version = 0
 	b.flows.stale[f] = true
@@ -170,7 +174,8 @@ func (l *link) handleOpening(now hop.Time, o opening) {
 	})
 }
 
-// handleAim replaces the destinations of a feed. It drops the feed if there are none or too many.
+// handleAim processes an AIM message, which replaces the destinations of a feed. It drops the
+// feed if there are no destinations or too many.
 func (l *link) handleAim(a aim) {
 	d := l.feeds[a.label]
 	switch {
@@ -190,7 +195,8 @@ func (b *Bus) dropFeed(d *feed) {
 	b.replanSoon(d.flow)
 }
 
-// Frame implements hop.Above.
+// Frame implements hop.Above. It forwards a received media frame, or holds the frame if its
+// label is not known yet.
 func (l *link) Frame(now hop.Time, label uint64, seq uint16, data []byte) {
 	switch d := l.feeds[label]; {
 	case len(data) > MaxMedia:
@@ -202,7 +208,7 @@ func (l *link) Frame(now hop.Time, label uint64, seq uint16, data []byte) {
 }
 
 // expireEarly drops the early frames of the oldest label if they have waited for earlyFor, and
-// reports that label as unknown. It returns when it is due again.
+// reports that label as unknown. It returns the time of its next call.
 func (l *link) expireEarly(now hop.Time) hop.Time {
 	if len(l.early) > 0 && now >= l.early[0].at+earlyFor {
 		label := l.early[0].label
@@ -412,8 +418,9 @@ func (b *Bus) plan(now hop.Time, f *flow) {
 	}
 }
 
-// maintainFlows plans again the flows that cannot wait for their next frame, because their feeds
-// changed or they have kept frames. It also forgets idle flows. It returns when it is due again.
+// maintainFlows replans the flows that cannot wait for their next frame, because their feeds
+// changed or they have frames kept for Replay. It also forgets idle flows. It returns the time
+// of its next call.
 func (b *Bus) maintainFlows(now hop.Time) hop.Time {
 	s, next := &b.flows, hop.Never
 	for f := range s.keeping {

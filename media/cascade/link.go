@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/cla/datagram"
 )
 
+// A doubt is a message that reports that a node has stopped answering.
 const (
 	doubtHops  = 3               // how many links a doubt travels
 	doubtPause = 2 * time.Second // minimum interval between forwarded doubts about one node
@@ -21,14 +22,15 @@ type link struct {
 	bus       *Bus
 	side      cla.Side
 	peer      short
-	hop       *hop.Hop
-	lane      datagram.Lane
+	hop       *hop.Hop      // the protocol on this link
+	lane      datagram.Lane // its datagram channel, or nil
 	timer     alarm
 	needsTick bool // the link is in Bus.needTick
 	closed    bool
 	held      bool // kept open because it may lie between two nodes of a topic
 
-	// The measurements that routing uses. They follow the hop's only on significant changes.
+	// The measurements that routing uses. They are copied from the hop only when they change
+	// significantly.
 	state hop.State
 	rate  int
 	rtt   time.Duration
@@ -39,14 +41,15 @@ type link struct {
 	toAdvertise   map[short]bool       // nodes for which the neighbour needs an update
 	freeIndexes   []uint64             // indexes of withdrawn adverts, for reuse
 
-	lastLabel   uint64             // the last label given to a branch
+	lastLabel   uint64             // A label is the number that identifies a stream on this link. A branch is a stream that this node sends on the link, and a feed is one that it receives.
 	branches    map[uint64]*branch // by label
 	feeds       map[uint64]*feed   // by label
 	feedTargets int                // total number of destinations in feeds
-	early       []earlyFrame
+	early       []earlyFrame       // frames that arrived before their label was announced
 }
 
-// Attach implements cla.Live.
+// Attach implements cla.Live. It adds a neighbour's link to the bus. The caller passes received
+// packets to the first result, and calls the second when the link ends.
 func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
 	now := b.lock()
 	defer b.flushAndUnlock(now)
@@ -58,7 +61,7 @@ func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
 	l.hop = hop.New(now, side, l)
 	l.timer.ring = func() {
 		defer b.flushAndUnlock(b.lock())
-		l.timer.at = 0
+		l.timer.deadline = 0
 		l.scheduleTick()
 	}
 	if !b.ended {
@@ -104,7 +107,8 @@ func (l *link) close() {
 	}
 }
 
-// OpenLane implements hop.Above.
+// OpenLane implements hop.Above. It opens the link's datagram channel, or returns nil if there
+// is none.
 func (l *link) OpenLane() datagram.Lane {
 	b := l.bus
 	if b.cfg.Lanes == nil {
@@ -192,9 +196,9 @@ func (l *link) reconsider() {
 }
 
 // spreadDoubt asks nearby nodes to ping a node that has stopped answering. Otherwise they would
-// find out one after another, each when frames are rerouted through it. The link from is nil if the
-// doubt originates here.
-func (b *Bus) spreadDoubt(now hop.Time, from *link, d doubt) {
+// notice one after another, each only when frames are rerouted through the silent node. source
+// is the link on which the doubt arrived, or nil if the doubt originates here.
+func (b *Bus) spreadDoubt(now hop.Time, source *link, d doubt) {
 	maps.DeleteFunc(b.doubts, func(_ short, at hop.Time) bool { return now >= at+doubtPause })
 	if _, lately := b.doubts[d.of]; lately || len(b.doubts) >= maxDoubts {
 		return
@@ -202,11 +206,11 @@ func (b *Bus) spreadDoubt(now hop.Time, from *link, d doubt) {
 	b.doubts[d.of] = now
 	for _, l := range b.links {
 		switch {
-		case l == from || l.state != hop.Up:
+		case l == source || l.state != hop.Up:
 		case l.peer == d.of || l.peer == d.by && d.of == b.self:
 			l.hop.Check(now)
 			l.scheduleTick()
-			if from != nil && l.peer == d.of {
+			if source != nil && l.peer == d.of {
 				l.post(doubt{d.by, d.of, 0}.append(nil))
 			}
 		case d.hops > 0:

@@ -21,10 +21,10 @@ type Member struct {
 	h      Handler
 	wake   chan struct{} // signals the goroutine that calls h
 
-	left           bool
-	waiting        []Frame // frames queued for the handler
-	waitingControl int     // number of control frames in waiting
-	reach          []Way
+	left           bool                           // the subscription has ended
+	waiting        []Frame                        // frames queued for the handler
+	waitingControl int                            // number of control frames in waiting
+	reach          []Way                          // routes to the topic's other nodes
 	reachChanged   bool                           // the handler has not yet received the current reach
 	wants          map[short]map[videoStream]bool // requested video streams, by origin
 }
@@ -164,7 +164,8 @@ func (m *Member) Send(f Frame) error {
 	return m.bus.send(now, ownKey{kind{topic: m.topic, class: f.Class, stream: f.Stream, directed: f.To != identity.NodeID{}}, shortOf(f.To)}, f.Data)
 }
 
-// send sends a frame on the own flow with the given key, creating the flow if necessary.
+// send sends a frame on a flow (a stream) that originates at this node, creating the flow if
+// necessary.
 func (b *Bus) send(now hop.Time, key ownKey, data []byte) error {
 	f := b.flows.own[key]
 	if f == nil {
@@ -185,8 +186,8 @@ func (b *Bus) send(now hop.Time, key ownKey, data []byte) error {
 	return nil
 }
 
-// deliver queues a frame for the local members that should receive it and have not yet. A video
-// request is handled by the bus itself.
+// deliver queues a frame for the local members that should receive it and have not received it
+// yet. A video request is handled by the bus itself.
 func (b *Bus) deliver(now hop.Time, f *flow, k *keptFrame) {
 	if !f.deliverHere {
 		return

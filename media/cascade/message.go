@@ -53,10 +53,11 @@ type way struct {
 	cost int
 	rate int // bit/s of the slowest link
 	rtt  time.Duration
-	via  []uint32 // marks of the intermediate nodes, nearest first
+	via  []uint32 // ID prefixes of the intermediate nodes, nearest first
 }
 
-// An opening (OPEN) binds a label on one link to a flow and its destinations.
+// An opening (OPEN) announces a flow, which is a stream of frames, and its destinations. It
+// binds the flow to a label, the number that identifies the flow on this link.
 type opening struct {
 	label  uint64
 	origin identity.NodeID
@@ -78,7 +79,7 @@ type control struct {
 	data  []byte
 }
 
-// An unknown (UNKNOWN) reports that the sender has no feed with this label.
+// An unknown (UNKNOWN) reports that its sender received a frame with a label that it does not know.
 type unknown struct{ label uint64 }
 
 // A doubt (DOUBT) reports that one node gets no answer from another.

@@ -80,7 +80,7 @@ func (w way) equal(o way) bool {
 	return w.cost == o.cost && w.rate == o.rate && w.rtt == o.rtt && slices.Equal(w.via, o.via)
 }
 
-// reconsider makes the next settle choose the route to node again.
+// reconsider schedules a new choice of the route to node, for the next call of Bus.settle.
 func (b *Bus) reconsider(node short) { b.table.stale[node], b.changed = true, true }
 
 // handleAdvert adds, updates or withdraws one of the neighbour's routes.
@@ -124,7 +124,8 @@ func (l *link) forget(r *route) {
 	l.bus.reconsider(node)
 }
 
-// expireRoutes forgets the routes whose leftFor has passed, and returns when the next one expires.
+// expireRoutes forgets the routes to nodes that left their last topic more than leftFor ago. It
+// returns when the next such route expires.
 func (b *Bus) expireRoutes(now hop.Time) hop.Time {
 	next := hop.Never
 	for key, at := range b.table.leaving {
@@ -150,8 +151,8 @@ func (l *link) cost() int {
 	return c
 }
 
-// bestRoute returns the cheapest route to node, or nil if there is none. It skips routes that pass
-// through this node. On a tie it keeps the next hop of current.
+// bestRoute returns the cheapest route to node, or nil if there is none. It skips routes that
+// pass through this node. On a tie it keeps the current route's next hop.
 func (b *Bus) bestRoute(node short, current *route) *route {
 	if node == b.self {
 		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics(), freshUntil: b.lastJoin + freshFor}
@@ -249,7 +250,8 @@ func (b *Bus) addRoute(now hop.Time, node short, r *route, touched map[Topic]boo
 	}
 }
 
-// holdLinks keeps the links open that may lie between two nodes of a topic.
+// holdLinks sends keepalives on the links that may lie between two nodes of a topic, so that
+// they stay open.
 func (b *Bus) holdLinks() {
 	between := map[*link]bool{}
 	for topic, nodes := range b.table.in {
@@ -272,8 +274,8 @@ func (b *Bus) holdLinks() {
 	}
 }
 
-// hasRoom reports whether the link's backlog is short enough to queue adverts. Otherwise adverts
-// wait, and only the latest for each node is sent.
+// hasRoom reports whether the link's backlog is short enough to queue adverts (route
+// announcements). Otherwise adverts wait, and only the latest for each node is sent.
 func (l *link) hasRoom() bool {
 	wait, bytes := l.hop.Backlog()
 	return wait < 200*time.Millisecond && bytes < 32<<10

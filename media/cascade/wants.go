@@ -66,7 +66,7 @@ func (m *Member) Want(origin identity.NodeID, class Class, stream uint32, on boo
 	return nil
 }
 
-// wantsChanged makes the next settle send this node's video requests to node.
+// wantsChanged schedules sending this node's video requests to node, for the next call of Bus.settle.
 func (b *Bus) wantsChanged(t Topic, node short) {
 	b.viewing.sendAt[nodeTopic{node, t}], b.changed = 0, true
 }
@@ -88,8 +88,8 @@ func (b *Bus) sendWants(now hop.Time, origin nodeTopic) {
 	_ = b.send(now, ownKey{kind{topic: origin.topic, directed: true, wants: true}, origin.node}, list[:min(len(list), MaxControl)]) // after a failure, a repetition or the request's expiry takes over
 }
 
-// renewWants sends the requests that are due and expires those of other nodes. It returns when it
-// is due again.
+// renewWants sends the requests that are due and expires the requests of other nodes. It
+// returns the time of its next call.
 func (b *Bus) renewWants(now hop.Time) hop.Time {
 	v, next := &b.viewing, hop.Never
 	for of, at := range v.sendAt {
@@ -122,8 +122,8 @@ func parseWants(data []byte) map[videoStream]bool {
 	return wants
 }
 
-// handleWants records a viewer's request if it is the newest of its flow. If the list changed, it
-// invalidates the plans of the flows on the old and the new list.
+// handleWants records a viewer's request unless a newer one has arrived. If the list of streams
+// changed, the destinations of the streams on the old and the new list are computed again.
 func (b *Bus) handleWants(now hop.Time, f *flow, seq uint16, data []byte) {
 	v, who := &b.viewing, nodeTopic{f.origin, f.topic}
 	was, known := v.viewers[who]
@@ -147,7 +147,7 @@ func (b *Bus) handleWants(now hop.Time, f *flow, seq uint16, data []byte) {
 	}
 }
 
-// wanted reports whether the node by has requested the video flow f.
-func (b *Bus) wanted(f *flow, by short) bool {
-	return b.viewing.viewers[nodeTopic{by, f.topic}].wants[videoStream{f.class, f.stream}]
+// wanted reports whether the given node has requested the video flow.
+func (b *Bus) wanted(f *flow, node short) bool {
+	return b.viewing.viewers[nodeTopic{node, f.topic}].wants[videoStream{f.class, f.stream}]
 }

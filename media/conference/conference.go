@@ -104,7 +104,7 @@ type seat struct {
 	Key    []byte `cbor:"1,keyasint"`           // the browser's public key
 	At     int64  `cbor:"2,keyasint"`           // Unix milliseconds; a user's later seat replaces an earlier one
 	Speaks bool   `cbor:"3,keyasint,omitempty"` // false for a listener of a broadcast
-	Proof  []byte `cbor:"4,keyasint"`           // the device's signature of statement
+	Proof  []byte `cbor:"4,keyasint"`           // the device's signature of the seat's statement
 	Pass   []byte `cbor:"5,keyasint,omitempty"` // the host's signed invitation, if there is no room
 	Flags  Flags  `cbor:"6,keyasint,omitempty"`
 }
@@ -129,16 +129,16 @@ const (
 	End    Verb = 4 // end the conference for everyone
 )
 
-// An order is a signed moderation command. It applies to the user of its entry, which is the zero
-// user for End.
+// An order is a signed moderation command. The log entry that carries it names the user to whom
+// it applies. For End that is the zero user.
 type order struct {
 	Verb  Verb   `cbor:"1,keyasint"`
 	At    int64  `cbor:"2,keyasint"`
 	Proof []byte `cbor:"3,keyasint"`
 }
 
-// supersedes reports whether o replaces old, an order about the same user. Remove and End are
-// final. Otherwise the later order wins, and Hush wins a tie, so that all nodes agree.
+// supersedes reports whether the order replaces an older order about the same user. Remove and
+// End are final. Otherwise the later order wins, and Hush wins a tie, so that all nodes agree.
 func (o order) supersedes(old order) bool {
 	switch {
 	case old.Verb >= Remove || o.Verb >= Remove:
@@ -239,7 +239,7 @@ const (
 
 // News holds the changes for one browser since its previous call of Manager.News.
 type News struct {
-	N         uint64   // pass this as after in the next call
+	N         uint64   // pass this to the next call of Manager.News
 	Whole     bool     // People is the complete list
 	People    []Person // participants who are new or have changed
 	Gone      []Number // participants who have left

@@ -189,7 +189,7 @@ func TestSeatsAndOrdersNeedTheirSignatures(t *testing.T) {
 		boot := uint32(0)
 		tell := func(key [32]byte, e entry) {
 			boot++
-			plain, err := identity.Marshal(word{Boot: boot, To: 1, Entries: []entry{e}})
+			plain, err := identity.Marshal(controlMessage{Boot: boot, To: 1, Entries: []entry{e}})
 			w.must(errors.Join(err, bus.Send(cascade.Frame{Data: identity.Seal(key, plain, self[:])})))
 			w.pass(time.Second)
 		}
@@ -341,22 +341,22 @@ func TestC02BroadcastTo500(t *testing.T) {
 func FuzzParseWord(f *testing.F) {
 	ask := uint64(3)
 	user := make([]byte, 16)
-	for _, w := range []word{{Boot: 1, Ask: &ask}, {Sender: 2, Boxes: []post{{To: 3, Data: []byte{1}}}}, {To: 2, Entries: []entry{
+	for _, w := range []controlMessage{{Boot: 1, Ask: &ask}, {Sender: 2, Boxes: []post{{To: 3, Data: []byte{1}}}}, {To: 2, Entries: []entry{
 		{User: user, Seat: &seat{Key: newKey(), Proof: make([]byte, ProofSize)}}, {User: user, Order: &order{Verb: End, Proof: make([]byte, ProofSize)}},
 	}}} {
 		plain, err := identity.Marshal(w)
-		if _, refused := parseWord(plain); err != nil || refused != nil {
+		if _, refused := parseMessage(plain); err != nil || refused != nil {
 			f.Fatal(err, refused)
 		}
 		f.Add(plain)
 	}
 	f.Fuzz(func(t *testing.T, plain []byte) {
-		w, err := parseWord(plain)
+		w, err := parseMessage(plain)
 		if err != nil {
 			return
 		}
 		again, err := identity.Marshal(w)
-		if _, refused := parseWord(again); err != nil || refused != nil || len(again)+64 > cascade.MaxControl {
+		if _, refused := parseMessage(again); err != nil || refused != nil || len(again)+64 > cascade.MaxControl {
 			t.Fatalf("%d bytes: %v, %v", len(again), err, refused)
 		}
 	})

@@ -39,7 +39,7 @@ type Manager struct {
 	wake           chan struct{} // wakes Run, which sleeps while there are no meetings
 }
 
-// A localSeat is a seat on this node together with its conference.
+// A localSeat is a seat (one participant's session) on this node, together with its conference.
 type localSeat struct {
 	*meeting
 	*claim
@@ -50,7 +50,7 @@ func New(cfg Config) *Manager {
 	return &Manager{cfg: cfg, meetings: map[media.CallID]*meeting{}, localSeats: map[identity.UserID]localSeat{}, wake: make(chan struct{}, 1)}
 }
 
-// locked runs step under the lock. It then posts the records that step queued, outside the lock.
+// locked runs step under the lock. After unlocking, it posts the chat records that step has queued.
 func (d *Manager) locked(step func(now time.Time) error) error {
 	d.mu.Lock()
 	err := step(time.Now())
@@ -179,8 +179,9 @@ func (d *Manager) Start(ctx context.Context, u User, in identity.Conversation, b
 	return message, err
 }
 
-// invite posts the record r in a conversation, with a signed pass if the conference has no room. It
-// remembers that the conversation needs an end record.
+// invite posts a record in a conversation. If the conference has no room, the record includes a
+// pass: the host's signed invitation. invite remembers that the conversation needs an end
+// record.
 func (d *Manager) invite(ctx context.Context, u User, m *meeting, in identity.Conversation, r Record) (message [16]byte, err error) {
 	if in == identity.With(u.ID()) {
 		return message, fmt.Errorf("conference: a call is with somebody else: %w", media.ErrInvalid)

@@ -12,7 +12,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A meeting is this node's state of one conference. The manager's lock guards it.
+// A meeting is this node's state of one conference. A seat is one participant's session, and a
+// page is the local browser that holds a seat. The manager's lock guards the meeting.
 type meeting struct {
 	Meeting
 	manager *Manager
@@ -25,18 +26,18 @@ type meeting struct {
 	room       map[identity.UserID]bool // members; true for moderators
 	roomReadAt time.Time
 	pages      map[identity.UserID]*claim // the seats of this node
-	orders     map[identity.UserID]order
+	orders     map[identity.UserID]order  // the moderation command in force for each user
 
 	bus           *cascade.Member
-	boot          uint32 // random; see word.Boot
-	log           log
+	boot          uint32 // random; tells other nodes when this node has rejoined
+	log           log    // this node's announcements to the others
 	lastBroadcast time.Time
 	ways          map[identity.NodeID]cascade.Way // routes to the other nodes of the topic
 	nodes         map[identity.NodeID]*remoteNode // what those nodes have announced
 	speakerLostAt time.Time                       // when a node with a speaker last timed out
 
-	// Results of review.
-	seated    map[Number]*claim
+	// Results of the method review.
+	seated    map[Number]*claim // the admitted seats
 	people    map[Number]Person
 	listeners int
 	noGuests  bool
@@ -45,8 +46,8 @@ type meeting struct {
 
 	everSeated map[identity.UserID]bool // all users who have been admitted at some time
 	invited    []identity.Conversation  // conversations that this node invited and that still need an end record
-	endDuty    *endRecordDuty
-	closeAt    time.Time // when the meeting is closed if it has no local seat
+	endDuty    *endRecordDuty           // set if this node may have to write the end record
+	closeAt    time.Time                // when the meeting is closed if it has no local seat
 }
 
 // A claim is a seat that this or another node has announced, with the result of its validation.
@@ -55,7 +56,7 @@ type claim struct {
 	user   identity.UserID
 	node   identity.NodeID
 	number Number
-	signed bool // the proof and the pass have been verified
+	signed bool // the device's signature and the host's invitation have been verified
 	valid  bool // signed, and the device and the user are currently allowed
 	policy Policy
 	page   *page // nil for a seat on another node
@@ -71,7 +72,7 @@ func (m *meeting) moderates(user identity.UserID) bool {
 	return m.room[user] || user == m.Host && m.isMember(user)
 }
 
-// refreshRoom reads the room's members from the verifier, at most once per quarter tick.
+// refreshRoom reads the room's members from the verifier, at most four times per tick.
 func (m *meeting) refreshRoom() {
 	if m.Room.IsZero() || time.Since(m.roomReadAt) < tick/4 {
 		return

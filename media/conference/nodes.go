@@ -9,29 +9,31 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A remoteNode holds what another node has announced about the conference.
+// A remoteNode holds what another node has announced about the conference: its seats
+// (participants' sessions) and its orders (moderation commands).
 type remoteNode struct {
-	boot      uint32 // see word.Boot
+	boot      uint32 // random; changes when the node rejoins
 	have      uint64 // number of the last change received from the node's log
 	lastHeard time.Time
 	lastAsked time.Time // when missing changes were last requested
 	seats     map[identity.UserID]*claim
-	orders    map[identity.UserID]order // not accepted yet: this node may not know their signer as a moderator so far
+	orders    map[identity.UserID]order // not accepted yet, because this node may not yet know their signer as a moderator
 }
 
-// send encrypts a message and sends it to one node, or to all if to is zero. It reports whether the
-// bus accepted it. A dropped message leaves a gap, which the recipient then requests.
-func (m *meeting) send(to identity.NodeID, w word) bool {
+// send encrypts a message and sends it to one node, or to all if dest is zero. It reports
+// whether the bus accepted the message. A dropped message leaves a gap, which the recipient
+// then requests.
+func (m *meeting) send(dest identity.NodeID, w controlMessage) bool {
 	w.Boot = m.boot
 	plain, err := identity.Marshal(w)
 	if err != nil {
 		return false
 	}
 	self := m.manager.cfg.Bus.Self()
-	return m.bus.Send(cascade.Frame{Class: cascade.Control, To: to, Data: identity.Seal(m.key, plain, self[:])}) == nil
+	return m.bus.Send(cascade.Frame{Class: cascade.Control, To: dest, Data: identity.Seal(m.key, plain, self[:])}) == nil
 }
 
-func (m *meeting) sendAll(to identity.NodeID, words []word) {
+func (m *meeting) sendAll(to identity.NodeID, words []controlMessage) {
 	for _, w := range words {
 		if !m.send(to, w) {
 			return
@@ -57,7 +59,7 @@ func (m *meeting) handleReach(now time.Time, ways []cascade.Way) {
 		m.ways[w.Node] = w
 		if _, known := old[w.Node]; !known {
 			from := m.log.count // on a heartbeat, the node requests the changes that it lacks
-			if m.nodes[w.Node] == nil && len(m.log.entries) <= entriesPerWord {
+			if m.nodes[w.Node] == nil && len(m.log.entries) <= entriesPerMessage {
 				from = 0
 			}
 			m.sendAll(w.Node, m.log.since(from))
@@ -73,7 +75,7 @@ func (m *meeting) handleFrame(now time.Time, f cascade.Frame) {
 	if err != nil || f.Origin == m.manager.cfg.Bus.Self() {
 		return
 	}
-	w, err := parseWord(plain)
+	w, err := parseMessage(plain)
 	n := m.nodes[f.Origin]
 	if err != nil || n == nil && len(m.nodes) >= maxNodes {
 		return
@@ -87,7 +89,7 @@ func (m *meeting) handleFrame(now time.Time, f cascade.Frame) {
 	switch {
 	case w.From > n.have && now.Sub(n.lastAsked) >= heartbeatInterval/4:
 		n.lastAsked = now
-		m.send(f.Origin, word{Ask: &n.have})
+		m.send(f.Origin, controlMessage{Ask: &n.have})
 	case w.From <= n.have && w.To > n.have:
 		n.have, changed = w.To, true
 		for _, e := range w.Entries {
@@ -150,7 +152,8 @@ func (m *meeting) acceptOrders(n *remoteNode) {
 	}
 }
 
-// routeBoxes sends a local browser's boxes to their recipients on this and other nodes.
+// routeBoxes sends a local browser's boxes (encrypted keys) to their recipients on this and
+// other nodes.
 func (m *meeting) routeBoxes(from Number, boxes []Box) {
 	byNode := map[identity.NodeID][]post{}
 	for _, b := range boxes {
@@ -162,8 +165,8 @@ func (m *meeting) routeBoxes(from Number, boxes []Box) {
 		}
 	}
 	for node, posts := range byNode {
-		for part := range slices.Chunk(posts, boxesPerWord) {
-			m.send(node, word{Sender: from, Boxes: part}) // if this is lost, the recipient requests the missing key
+		for part := range slices.Chunk(posts, boxesPerMessage) {
+			m.send(node, controlMessage{Sender: from, Boxes: part}) // if this is lost, the recipient requests the missing key
 		}
 	}
 }

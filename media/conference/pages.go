@@ -25,9 +25,9 @@ type page struct {
 	news     chan struct{}     // closed when there may be news
 	n        uint64            // the last News.N
 	shown    map[Number]Person // the participant list as last sent
-	boxes    []Box             // not sent yet
+	boxes    []Box             // encrypted keys from other browsers, not sent yet
 	policy   Policy            // as last sent
-	thin     bool              // as last sent
+	thin     bool              // whether video is withheld on a slow link, as last sent
 	over     string            // why the seat ended, or empty
 }
 
@@ -51,10 +51,10 @@ func (d *Manager) withSeat(s Seat, step func(time.Time, localSeat) error) error 
 	})
 }
 
-// News waits, for at most PollTime, until something has changed since the News whose N is after. If
-// after is not the latest N, it returns the complete state immediately. Each box is returned only
-// once.
-func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) {
+// News waits, for at most PollTime, until something has changed since the browser's previous
+// News. lastN is the N of that News. If lastN is not the latest N, the complete state is
+// returned immediately. Each box is returned only once.
+func (d *Manager) News(ctx context.Context, s Seat, lastN uint64) (News, error) {
 	limit := time.NewTimer(PollTime)
 	defer limit.Stop()
 	for first, mayWait := true, true; ; first = false {
@@ -73,7 +73,7 @@ func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) 
 				if first {
 					p.page.lastPoll = now
 				}
-				if news, ok = p.news(after, mayWait); !ok {
+				if news, ok = p.news(lastN, mayWait); !ok {
 					more = p.page.news
 				}
 			}
@@ -93,9 +93,9 @@ func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) 
 }
 
 // news builds the browser's next News. It returns false if nothing has changed and mayWait is set.
-func (p localSeat) news(after uint64, mayWait bool) (News, bool) {
+func (p localSeat) news(lastN uint64, mayWait bool) (News, bool) {
 	g := p.page
-	n := News{Whole: after == 0 || after != g.n, Boxes: g.boxes, Listeners: p.listeners, Policy: p.policy, Thin: p.manager.cfg.Forwarder.Thin(p.id, p.user)}
+	n := News{Whole: lastN == 0 || lastN != g.n, Boxes: g.boxes, Listeners: p.listeners, Policy: p.policy, Thin: p.manager.cfg.Forwarder.Thin(p.id, p.user)}
 	for number, person := range p.people {
 		if (p.Speaks || person.Speaks || number == p.number) && (n.Whole || g.shown[number] != person) {
 			n.People = append(n.People, person)
@@ -141,24 +141,25 @@ func (d *Manager) Set(s Seat, flags Flags, hidden bool) error {
 	})
 }
 
-// Order signs and applies a moderation command about a participant. For End, about must be zero.
-func (d *Manager) Order(s Seat, verb Verb, about identity.UserID) error {
+// Order signs and applies a moderation command about the participant target. For End, target
+// must be zero.
+func (d *Manager) Order(s Seat, verb Verb, target identity.UserID) error {
 	return d.withSeat(s, func(now time.Time, p localSeat) (err error) {
 		switch {
-		case verb < Hush || verb > End || (verb == End) != about.IsZero() || verb != End && !p.everSeated[about]:
+		case verb < Hush || verb > End || (verb == End) != target.IsZero() || verb != End && !p.everSeated[target]:
 			return fmt.Errorf("conference: a moderator command must name a participant, and end must name none: %w", media.ErrInvalid)
 		case !p.moderates(p.user):
 			return ErrModerator
-		case verb == Remove && p.moderates(about):
+		case verb == Remove && p.moderates(target):
 			return fmt.Errorf("conference: a moderator cannot be removed: %w", media.ErrInvalid)
 		}
-		o := order{Verb: verb, At: max(d.cfg.Now().UnixMilli(), p.orders[about].At+1)}
-		o.Proof, err = p.page.user.Vouch(o.statement(p.id, about))
-		if err != nil || !o.supersedes(p.orders[about]) {
+		o := order{Verb: verb, At: max(d.cfg.Now().UnixMilli(), p.orders[target].At+1)}
+		o.Proof, err = p.page.user.Vouch(o.statement(p.id, target))
+		if err != nil || !o.supersedes(p.orders[target]) {
 			return err
 		}
-		p.orders[about] = o
-		p.log.put(about, entry{Order: &o})
+		p.orders[target] = o
+		p.log.put(target, entry{Order: &o})
 		if verb == End {
 			p.endDuty = nil
 			p.queueEndRecords(p.page.user)

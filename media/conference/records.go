@@ -8,8 +8,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An endRecordDuty notes that this node may have to write the end record. That happens if the
-// speakers who seemed to remain when user left were leaving at the same moment.
+// An endRecordDuty notes that this node may have to write the end record, the chat message that
+// says that the conference is over. When a local user leaves while other speakers remain, one
+// of those normally writes the record later. But they may have been leaving at the same moment.
 type endRecordDuty struct {
 	user       User
 	otherNodes []identity.NodeID // the nodes of those speakers
@@ -53,8 +54,8 @@ func (m *meeting) recordDeparture(now time.Time, c *claim, why string) (last boo
 	return true
 }
 
-// queueEndRecords queues an end record for each conversation that u has to inform. A user who
-// joined an already empty conference informs none.
+// queueEndRecords queues an end record for each conversation that the user has to inform. A
+// user who joined an already empty conference informs none.
 func (m *meeting) queueEndRecords(u User) {
 	switch {
 	case !m.Room.IsZero() && len(m.everSeated) > 1:
@@ -97,8 +98,8 @@ func (m *meeting) queueEndRecord(u User, in identity.Conversation, attended bool
 	m.manager.pendingRecords = append(m.manager.pendingRecords, pendingRecord{u, in, r})
 }
 
-// fulfilEndDuty runs when this node closes the meeting. If the last speakers left several nodes at
-// once, the node with the lowest ID writes the end records.
+// fulfilEndDuty runs when this node closes the meeting. If the last speakers left at the same
+// moment on several nodes, the node with the lowest ID writes the end records.
 func (m *meeting) fulfilEndDuty() {
 	self := m.manager.cfg.Bus.Self()
 	if m.orders[identity.UserID{}].Verb == End {

@@ -11,15 +11,15 @@ import (
 
 // Limits that make a message fit into one control frame.
 const (
-	entriesPerWord = 24
-	boxesPerWord   = 96
+	entriesPerMessage = 24
+	boxesPerMessage   = 96
 )
 
-// A word is a control message between nodes. Each node numbers the changes in its log. Entries
-// holds the changes after From, up to To, that have not been superseded. A message without entries
-// is a heartbeat. If From is beyond the last change that the recipient has, the recipient requests
-// the gap with Ask.
-type word struct {
+// A controlMessage is a message between nodes. Each node numbers the changes in its log.
+// Entries holds the changes after From, up to To, that have not been superseded. A message
+// without entries is a heartbeat. If From is beyond the last change that the recipient has, the
+// recipient requests the gap with Ask.
+type controlMessage struct {
 	Boot    uint32  `cbor:"1,keyasint"` // random for each join of the node; a new value restarts the numbering
 	From    uint64  `cbor:"2,keyasint,omitempty"`
 	To      uint64  `cbor:"3,keyasint,omitempty"`
@@ -29,8 +29,8 @@ type word struct {
 	Boxes   []post  `cbor:"7,keyasint,omitempty"`
 }
 
-// An entry is one change: a user's seat, or an order about a user. If it has neither, the user has
-// left.
+// An entry is one change: a user's seat (session), or an order (moderation command) about a
+// user. If the entry has neither, the user has left.
 type entry struct {
 	User  []byte `cbor:"1,keyasint"`
 	Seat  *seat  `cbor:"2,keyasint,omitempty"`
@@ -46,12 +46,12 @@ type post struct {
 	Data []byte
 }
 
-var errWord = errors.New("conference: malformed control message")
+var errMalformed = errors.New("conference: malformed control message")
 
-func parseWord(plain []byte) (w word, err error) {
-	if identity.UnmarshalOpen(plain, &w) != nil || w.From > w.To || len(w.Entries) > entriesPerWord || len(w.Boxes) > boxesPerWord ||
+func parseMessage(plain []byte) (w controlMessage, err error) {
+	if identity.UnmarshalOpen(plain, &w) != nil || w.From > w.To || len(w.Entries) > entriesPerMessage || len(w.Boxes) > boxesPerMessage ||
 		slices.ContainsFunc(w.Entries, entry.malformed) || slices.ContainsFunc(w.Boxes, func(p post) bool { return !boxFits(p.Data) }) {
-		return word{}, errWord
+		return controlMessage{}, errMalformed
 	}
 	return w, nil
 }
@@ -91,9 +91,9 @@ func (l *log) put(user identity.UserID, e entry) {
 	l.entries[logKey{user, e.Order != nil}] = e
 }
 
-// since returns the messages that carry all changes after from. If there are none, it returns one
-// heartbeat.
-func (l *log) since(from uint64) (words []word) {
+// since returns the messages that carry all changes after the given change number. If there are
+// none, it returns one heartbeat.
+func (l *log) since(from uint64) (words []controlMessage) {
 	from = min(from, l.count)
 	var news []entry
 	for _, e := range l.entries {
@@ -102,12 +102,12 @@ func (l *log) since(from uint64) (words []word) {
 		}
 	}
 	slices.SortFunc(news, func(a, b entry) int { return cmp.Compare(a.count, b.count) })
-	for part := range slices.Chunk(news, entriesPerWord) {
+	for part := range slices.Chunk(news, entriesPerMessage) {
 		to := part[len(part)-1].count
-		words, from = append(words, word{From: from, To: to, Entries: part}), to
+		words, from = append(words, controlMessage{From: from, To: to, Entries: part}), to
 	}
 	if words == nil {
-		words = []word{{From: from, To: from}}
+		words = []controlMessage{{From: from, To: from}}
 	}
 	return words
 }

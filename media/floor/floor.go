@@ -23,7 +23,8 @@ type Claim struct {
 	Precedence uint8 // a higher precedence pre-empts a lower one
 }
 
-// Beats reports whether c wins against o. The higher precedence wins, and then the lower ID.
+// Beats reports whether the claim wins against another. The higher precedence wins, and then
+// the lower ID.
 func (c Claim) Beats(o Claim) bool {
 	if c.Precedence != o.Precedence {
 		return c.Precedence > o.Precedence

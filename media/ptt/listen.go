@@ -13,12 +13,13 @@ import (
 const (
 	spurtRetention = 20 * time.Second      // how long a spurt is kept after its last activity
 	maxSpurts      = 64                    // spurts kept per channel; the oldest is dropped
-	maxEarly       = 16                    // packets per node that wait for their claim
+	maxEarly       = 16                    // packets per node that wait for their spurt's announcement
 	fewGaps        = 3                     // more missing packets than this indicate an outage, not random loss
 	nearLead       = 30 * time.Millisecond // playback delay on a fast route
 )
 
-// A spurt holds the packets and the state of the speech of one button press.
+// A spurt holds the packets and the state of the speech of one button press. The floor is the
+// right to speak, and a claim is a node's announcement that one of its users is speaking.
 type spurt struct {
 	id            ID
 	from          identity.NodeID // zero for this node
@@ -94,7 +95,7 @@ func (n *net) newest(is func(*spurt) bool) *spurt {
 
 // handleClaim processes another node's announcement of a running spurt, and then the packets that
 // arrived ahead of it.
-func (n *net) handleClaim(o *node, w word) {
+func (n *net) handleClaim(o *node, w controlMessage) {
 	from, known := o.pages[w.Page]
 	if !known {
 		o.needsResync = true // the reply to the resync request repeats the claim
@@ -132,7 +133,7 @@ func (n *net) renewRemoteClaim(s *spurt) {
 	}
 }
 
-func (n *net) handleEnd(o *node, w word) {
+func (n *net) handleEnd(o *node, w controlMessage) {
 	if s := n.find(o.Node, w.Spurt); s != nil && !s.over {
 		s.grow(int(w.Count))
 		s.over, s.lastActivity = true, time.Now()
@@ -251,8 +252,8 @@ func (n *net) deliver() {
 	}
 }
 
-// deliverSpurt sends p the events of s that it lacks. It skips a spurt that ended before p received
-// its start.
+// deliverSpurt sends a browser the events of a spurt that the browser lacks. It skips a spurt
+// that ended before the browser received its start.
 func (n *net) deliverSpurt(p *Page, s *spurt) {
 	given, begun := p.given[s]
 	if !begun && s.over || given > s.ready || begun && given == s.ready && !s.over {
@@ -291,7 +292,7 @@ func (p *Page) Heard(id ID) {
 		if users := slices.Collect(maps.Keys(s.heard)); s.from == everybody {
 			n.reportHeard(s, users)
 		} else {
-			n.sendControl(s.from, word{Kind: kindHeard, Spurt: s.id, Users: users})
+			n.sendControl(s.from, controlMessage{Kind: kindHeard, Spurt: s.id, Users: users})
 		}
 	})
 }

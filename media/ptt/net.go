@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	busyTick = 20 * time.Millisecond // timer interval while a spurt is running or being repaired
+	busyTick = 20 * time.Millisecond // timer interval while a spurt (one press's speech) is running or being repaired
 	idleTick = time.Second
 
 	resyncMin = 2 * time.Second // first interval between resync requests to a node; it doubles
@@ -27,19 +27,19 @@ const (
 // A net is a group's channel at this node. It exists while a browser is connected to it.
 type net struct {
 	*Station
-	cover
+	cover // encrypts and signs control messages
 	topic *cascade.Member
 	timer *time.Timer
 	busy  bool // the timer runs at busyTick
 
-	pages   map[ID]*Page
-	nodes   map[identity.NodeID]*node // nodes whose route is fast enough for voice
-	partial bool                      // other nodes are too slow; their links are left free for voice notes
-	floor   floor.Floor[identity.NodeID]
-	spurts  []*spurt      // oldest first
-	own     *spurt        // the local spurt that holds the floor, or nil
-	tag     uint8         // tag of the latest local spurt
-	air     *rate.Limiter // enforces Budget on slow routes, in bits
+	pages   map[ID]*Page                 // the local browsers
+	nodes   map[identity.NodeID]*node    // nodes whose route is fast enough for voice
+	partial bool                         // some nodes' routes are too slow for voice; their links are left free for voice notes
+	floor   floor.Floor[identity.NodeID] // decides who may speak
+	spurts  []*spurt                     // oldest first
+	own     *spurt                       // the local spurt that holds the floor, or nil
+	tag     uint8                        // the number that identifies the latest local spurt in datagrams
+	air     *rate.Limiter                // enforces Budget on slow routes, in bits
 }
 
 // A node holds the state of another node on the channel.
@@ -50,7 +50,7 @@ type node struct {
 	resyncAt      time.Time
 	resyncBackoff time.Duration
 	answered      time.Time  // when its last resync request was answered
-	early         []datagram // packets that arrived before their claim
+	early         []datagram // packets that arrived before their spurt was announced
 }
 
 // A remote is a browser on another node, with its device's proof.
@@ -92,8 +92,8 @@ func (s *Station) open(in identity.Conversation) (*net, error) {
 	return n, nil
 }
 
-// step runs change under the lock and then calls settle. It does nothing if the channel has been
-// closed.
+// step runs change under the lock, and then cleans up and delivers events. It does nothing if
+// the channel has been closed.
 func (n *net) step(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -143,14 +143,14 @@ func (n *net) tick() {
 	}
 }
 
-// sendControl sends a control message to one node, or to all if to is zero. Errors are ignored: a
-// message that the bus refuses is recovered like one lost in transit.
-func (n *net) sendControl(to identity.NodeID, w word) {
+// sendControl sends a control message to one node, or to all if dest is zero. Errors are
+// ignored: a message that the bus refuses is recovered like one lost in transit.
+func (n *net) sendControl(dest identity.NodeID, w controlMessage) {
 	if len(n.nodes) == 0 {
 		return
 	}
 	if b, err := n.seal(n.Key, w); err == nil {
-		n.send(cascade.Frame{Class: cascade.Control, To: to, Data: b})
+		n.send(cascade.Frame{Class: cascade.Control, To: dest, Data: b})
 	}
 }
 
@@ -176,10 +176,10 @@ func (n *net) send(f cascade.Frame) {
 // this node.
 var everybody identity.NodeID
 
-// isThin reports whether a frame for to would cross a slow route.
-func (n *net) isThin(to identity.NodeID) bool {
+// isThin reports whether a frame for dest would cross a slow route.
+func (n *net) isThin(dest identity.NodeID) bool {
 	for id, o := range n.nodes {
-		if (to == everybody || to == id) && o.thin() {
+		if (dest == everybody || dest == id) && o.thin() {
 			return true
 		}
 	}
@@ -189,10 +189,10 @@ func (n *net) isThin(to identity.NodeID) bool {
 func (n *net) handleFrame(f cascade.Frame) {
 	o := n.nodes[f.Origin]
 	if o == nil {
-		return // it is asked for its state when it becomes reachable
+		return // the node is asked for its state when it becomes reachable
 	}
 	if f.Class != cascade.Control {
-		if d, ok := parseDatagram(f.Data); ok && d.want {
+		if d, ok := parseDatagram(f.Data); ok && d.isRequest {
 			n.handleRetransmitRequest(o, d)
 		} else if ok {
 			n.handlePacket(o, d)
@@ -221,7 +221,8 @@ func (n *net) handleFrame(f cascade.Frame) {
 	}
 }
 
-// deliverBoxes delivers the boxes that are addressed to local browsers, and returns the rest.
+// deliverBoxes delivers the boxes (encrypted keys) that are addressed to local browsers, and
+// returns the rest.
 func (n *net) deliverBoxes(from Listener, boxes []Box) (rest []Box) {
 	for _, b := range boxes {
 		if p := n.pages[b.To]; p == nil {
@@ -243,7 +244,7 @@ func (n *net) addPage(p *Page) error {
 		return ErrFull
 	}
 	n.pages[p.Page] = p
-	n.sendControl(everybody, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Vouchers: []voucher{p.voucher}})
+	n.sendControl(everybody, controlMessage{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Vouchers: []voucher{p.voucher}})
 	n.emitListeners()
 	n.settle()
 	return nil
@@ -254,6 +255,6 @@ func (n *net) removePage(p *Page) {
 		n.finish(false)
 	}
 	delete(n.pages, p.Page)
-	n.sendControl(everybody, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages))})
+	n.sendControl(everybody, controlMessage{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages))})
 	n.emitListeners()
 }

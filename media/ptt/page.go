@@ -15,7 +15,7 @@ type Page struct {
 	Listener
 	station *Station
 	net     *net
-	voucher voucher
+	voucher voucher // the device's signature of the browser's key
 	notary  Notary
 	events  chan *Event
 	err     error // why the page was disconnected
@@ -23,10 +23,10 @@ type Page struct {
 	members []Member                 // as the page's user knows them
 	speaks  map[identity.UserID]bool // for each member who is not barred, whether they may speak
 	people  *Event                   // the last "people" event sent
-	holder  ID                       // the spurt last reported as holding the floor
+	holder  ID                       // the spurt (one press's speech) last reported as holding the floor
 	given   map[*spurt]int           // packets sent of each spurt, plus one once its end was sent
-	boxes   *rate.Limiter
-	presses *rate.Limiter
+	boxes   *rate.Limiter            // limits the encrypted keys that the browser sends
+	presses *rate.Limiter            // limits its requests to speak
 }
 
 // Events returns the events for the browser, in order. The channel is closed when the page is
@@ -40,7 +40,7 @@ func (p *Page) Err() error {
 	return p.err
 }
 
-// Leave disconnects the page. Err then returns why, which must not be nil.
+// Leave disconnects the page. Err then returns the given reason, which must not be nil.
 func (p *Page) Leave(why error) { p.do(func() { p.fail(why) }) }
 
 // See updates the group's members as the page's user knows them. It disconnects the page if that
@@ -58,7 +58,7 @@ func (p *Page) See(members []Member) {
 	})
 }
 
-// Hand sends boxes to other browsers.
+// Hand sends boxes (encrypted keys) to other browsers.
 func (p *Page) Hand(boxes []Box) {
 	p.do(func() {
 		if len(boxes) > MaxInNet*4 || !boxesFit(boxes) {
@@ -71,8 +71,8 @@ func (p *Page) Hand(boxes []Box) {
 		rest := p.net.deliverBoxes(p.Listener, boxes)
 		for id, o := range p.net.nodes {
 			theirs := slices.DeleteFunc(slices.Clone(rest), func(b Box) bool { return !p.allows(o.pages[b.To].User) })
-			for part := range slices.Chunk(theirs, boxesInWord) {
-				p.net.sendControl(id, word{Kind: kindBoxes, Page: p.Page, Boxes: part})
+			for part := range slices.Chunk(theirs, boxesPerMessage) {
+				p.net.sendControl(id, controlMessage{Kind: kindBoxes, Page: p.Page, Boxes: part})
 			}
 		}
 	})
@@ -119,7 +119,7 @@ func (p *Page) emit(e *Event) {
 	}
 }
 
-// fail closes the events channel. The next settle removes the page.
+// fail closes the events channel. The page is removed at the end of the channel's current step.
 func (p *Page) fail(why error) {
 	if p.err == nil {
 		p.err = why

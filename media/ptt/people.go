@@ -38,24 +38,25 @@ func (n *net) handleReach(ways []cascade.Way) {
 	}
 }
 
-// requestResync asks a node for its browsers and its running spurt. The request lists the local
-// browsers, because the other node may not have noticed that this one was unreachable.
+// requestResync asks a node for its browsers and its running spurt (the speech of one button
+// press). The request lists the local browsers, because the other node may not have noticed
+// that this one was unreachable.
 func (n *net) requestResync(o *node) {
 	o.resyncBackoff = min(max(2*o.resyncBackoff, resyncMin), resyncMax)
 	o.resyncAt = time.Now().Add(o.resyncBackoff)
-	n.sendControl(o.Node, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
+	n.sendControl(o.Node, controlMessage{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
 }
 
-// answerResync sends a node the local browsers with their vouchers, and the running spurt's claim.
-// It is rate-limited.
+// answerResync sends a node the local browsers with their vouchers (device signatures of their
+// keys), and announces the running spurt again. It is rate-limited.
 func (n *net) answerResync(o *node) {
 	if time.Since(o.answered) < resyncMin/2 {
 		return
 	}
 	o.answered = time.Now()
 	ids := slices.Collect(maps.Keys(n.pages))
-	for part := range slices.Chunk(ids, vouchersInWord) {
-		w := word{Kind: kindHere, Pages: ids, Ask: o.needsResync} // this node's own request may have arrived too early
+	for part := range slices.Chunk(ids, vouchersPerMessage) {
+		w := controlMessage{Kind: kindHere, Pages: ids, Ask: o.needsResync} // this node's own request may have arrived too early
 		for _, id := range part {
 			w.Vouchers = append(w.Vouchers, n.pages[id].voucher)
 		}
@@ -68,7 +69,7 @@ func (n *net) answerResync(o *node) {
 
 // handlePageList processes a node's list of browsers. A browser is accepted only with a valid
 // voucher from a member's device.
-func (n *net) handlePageList(o *node, w word) {
+func (n *net) handlePageList(o *node, w controlMessage) {
 	if w.Ask {
 		defer n.answerResync(o)
 	}
@@ -80,7 +81,8 @@ func (n *net) handlePageList(o *node, w word) {
 			o.pages[id] = remote{Listener{id, user, v.Key}, v.Proof}
 		}
 	}
-	// A node without pages leaves the topic. If it stays, the bus has replayed an old list.
+	// A node without browsers leaves the topic. So an empty list from a node that is still in
+	// the topic is an old list that the bus has replayed.
 	o.needsResync = len(w.Pages) == 0 || len(o.pages) < len(w.Pages)
 	if !o.needsResync {
 		o.resyncBackoff = 0

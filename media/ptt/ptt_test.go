@@ -323,7 +323,7 @@ func TestANodeBetweenReadsNoWordAndMakesNone(t *testing.T) {
 			t.Errorf("it has seen %d frames, or who listens", len(seen))
 		}
 		c, _ := newCover(convoy)
-		sealed, _ := c.seal(nodes[1].Key, word{Kind: kindHeard})
+		sealed, _ := c.seal(nodes[1].Key, controlMessage{Kind: kindHeard})
 		_, asItself := c.open(nodes[1].Bus.Self(), sealed)
 		if _, asAnother := c.open(nodes[2].Bus.Self(), sealed); asAnother || !asItself {
 			t.Error("a node that knows the group speaks in another's name, or not in its own")
@@ -365,16 +365,16 @@ func TestLimits(t *testing.T) {
 }
 
 func FuzzWire(f *testing.F) {
-	claim, _ := identity.Marshal(word{Kind: kindClaim, Spurt: ID{1}, Count: 7, Boxes: []Box{{ID{2}, []byte{1}}}})
+	claim, _ := identity.Marshal(controlMessage{Kind: kindClaim, Spurt: ID{1}, Count: 7, Boxes: []Box{{ID{2}, []byte{1}}}})
 	f.Add(claim)
 	f.Add(datagram{true, 5, 300, []byte{3}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if d, ok := parseDatagram(b); ok && !bytes.Equal(d.encode(), b) {
 			t.Errorf("%x is written as %x", b, d.encode())
 		}
-		if w, ok := parseWord(b); ok {
+		if w, ok := parseMessage(b); ok {
 			again, err := identity.Marshal(w)
-			if _, ok := parseWord(again); err != nil || !ok {
+			if _, ok := parseMessage(again); err != nil || !ok {
 				t.Errorf("%+v does not come back: %v", w, err)
 			}
 		}

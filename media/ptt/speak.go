@@ -16,7 +16,8 @@ const (
 	linkBytes = 48 // bytes that the bus, UDP and IPv4 add to a frame
 )
 
-// Press requests the floor for a new spurt. The reply is a "granted" or "busy" event.
+// Press requests the floor (the right to speak) for a new spurt (the speech of one button
+// press). The reply is a "granted" or "busy" event.
 func (p *Page) Press(id ID, precedence uint8) {
 	p.do(func() {
 		n, now := p.net, time.Now()
@@ -65,8 +66,8 @@ func (p *Page) Speak(packet []byte) {
 	})
 }
 
-// Release ends the spurt and frees the floor. If whole is set, listeners confirm that they have
-// played it.
+// Release ends the spurt and frees the floor. If the flag whole is set, the spurt is complete,
+// and listeners confirm that they have played it.
 func (p *Page) Release(whole bool) {
 	p.do(func() {
 		if p.hasFloor() {
@@ -99,7 +100,7 @@ func (n *net) finish(whole bool) {
 	s.whole = whole
 	s.lastActivity = time.Now()
 	n.floor.Release()
-	n.sendControl(everybody, word{Kind: kindEnd, Spurt: s.id, Count: uint16(len(s.packets)), Whole: whole})
+	n.sendControl(everybody, controlMessage{Kind: kindEnd, Spurt: s.id, Count: uint16(len(s.packets)), Whole: whole})
 }
 
 // reportHeard tells a local speaker which users have played all of a spurt.
@@ -178,8 +179,8 @@ func (n *net) charge(now time.Time, size int) {
 	}
 }
 
-func (s *spurt) claim() word {
-	return word{Kind: kindClaim, Spurt: s.id, Page: s.page, Tag: s.tag, Precedence: s.precedence, Count: uint16(len(s.packets))}
+func (s *spurt) claim() controlMessage {
+	return controlMessage{Kind: kindClaim, Spurt: s.id, Page: s.page, Tag: s.tag, Precedence: s.precedence, Count: uint16(len(s.packets))}
 }
 
 func (s *spurt) frame(to identity.NodeID, seq int) cascade.Frame {

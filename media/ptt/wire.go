@@ -12,14 +12,14 @@ import (
 // The kinds of control messages.
 const (
 	kindHere  = 1 // lists a node's browsers
-	kindClaim = 2 // a spurt is running
+	kindClaim = 2 // a spurt (the speech of one button press) is running
 	kindEnd   = 3 // a spurt has ended
 	kindHeard = 4 // users have played all of a spurt
-	kindBoxes = 5 // boxes from one browser to others
+	kindBoxes = 5 // boxes (encrypted keys) from one browser to others
 )
 
-// A word is a control message between nodes. FORMAT.md lists the fields of each kind.
-type word struct {
+// A controlMessage is a message between nodes. FORMAT.md lists the fields of each kind.
+type controlMessage struct {
 	Kind       uint8             `cbor:"1,keyasint"`
 	Spurt      ID                `cbor:"2,keyasint,omitzero"`
 	Page       ID                `cbor:"3,keyasint,omitzero"`
@@ -43,22 +43,22 @@ type voucher struct {
 
 // Limits for one control message.
 const (
-	vouchersInWord = 32
-	boxesInWord    = 64
+	vouchersPerMessage = 32
+	boxesPerMessage    = 64
 )
 
 // fits reports whether all fields are within their limits.
-func (w word) fits() bool {
+func (w controlMessage) fits() bool {
 	return w.Tag <= maxTag && w.Precedence <= maxPrecedence && int(w.Count) <= maxPackets && len(w.Pages) <= MaxPages && len(w.Users) <= MaxPages &&
-		len(w.Vouchers) <= vouchersInWord && !slices.ContainsFunc(w.Vouchers, func(v voucher) bool { return len(v.Key) != KeyBytes }) &&
-		len(w.Boxes) <= boxesInWord && boxesFit(w.Boxes)
+		len(w.Vouchers) <= vouchersPerMessage && !slices.ContainsFunc(w.Vouchers, func(v voucher) bool { return len(v.Key) != KeyBytes }) &&
+		len(w.Boxes) <= boxesPerMessage && boxesFit(w.Boxes)
 }
 
 func boxesFit(list []Box) bool {
 	return !slices.ContainsFunc(list, func(b Box) bool { return len(b.Box) == 0 || len(b.Box) > MaxBox })
 }
 
-func parseWord(b []byte) (w word, ok bool) {
+func parseMessage(b []byte) (w controlMessage, ok bool) {
 	err := identity.UnmarshalOpen(b, &w)
 	return w, err == nil && w.fits()
 }
@@ -90,7 +90,7 @@ func newCover(in identity.Conversation) (cover, error) {
 	return cover{in, aead}, err
 }
 
-func (c cover) seal(node identity.PrivateKey, w word) ([]byte, error) {
+func (c cover) seal(node identity.PrivateKey, w controlMessage) ([]byte, error) {
 	body, err := identity.Marshal(w)
 	if err != nil {
 		return nil, err
@@ -99,16 +99,16 @@ func (c cover) seal(node identity.PrivateKey, w word) ([]byte, error) {
 	return c.aead.Seal(nil, nil, append(signature[:], body...), nil), nil
 }
 
-func (c cover) open(from identity.NodeID, sealed []byte) (word, bool) {
+func (c cover) open(from identity.NodeID, sealed []byte) (controlMessage, bool) {
 	b, err := c.aead.Open(nil, nil, sealed, nil)
 	if err != nil || len(b) < identity.SignatureSize {
-		return word{}, false
+		return controlMessage{}, false
 	}
 	signature, body := b[:identity.SignatureSize], b[identity.SignatureSize:]
 	if !from.PublicKey().Verify(identity.DomainNetWord, slices.Concat(c.in.ID[:], body), signature) {
-		return word{}, false
+		return controlMessage{}, false
 	}
-	return parseWord(body)
+	return parseMessage(body)
 }
 
 const (
@@ -121,18 +121,19 @@ const (
 	wantBytes = 4 // maximum size of a retransmission request's bitmap
 )
 
-// A datagram carries one packet of a spurt or, if want is set, a retransmission request. In a
-// request, bit i of body asks for packet seq + i, counting from the lowest bit of the first byte.
+// A datagram carries one packet of a spurt or, if isRequest is set, a retransmission request.
+// In a request, bit i of body asks for packet seq + i, counting from the lowest bit of the
+// first byte.
 type datagram struct {
-	want bool
-	tag  uint8 // identifies the spurt among those of the speaker's node
-	seq  int
-	body []byte
+	isRequest bool
+	tag       uint8 // identifies the spurt among those of the speaker's node
+	seq       int
+	body      []byte
 }
 
 func (d datagram) encode() []byte {
 	first := d.tag
-	if d.want {
+	if d.isRequest {
 		first |= wantBit
 	}
 	return append(binary.BigEndian.AppendUint16([]byte{first}, uint16(d.seq)), d.body...)
@@ -143,5 +144,5 @@ func parseDatagram(b []byte) (datagram, bool) {
 		return datagram{}, false
 	}
 	d := datagram{b[0]&wantBit != 0, b[0] & maxTag, int(binary.BigEndian.Uint16(b[1:])), b[headBytes:]}
-	return d, d.seq < maxPackets && len(d.body) <= maxPacket && (!d.want || len(d.body) <= wantBytes)
+	return d, d.seq < maxPackets && len(d.body) <= maxPacket && (!d.isRequest || len(d.body) <= wantBytes)
 }

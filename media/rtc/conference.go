@@ -28,7 +28,8 @@ type Wish struct {
 	Hidden bool            // send no video for now
 }
 
-// A View describes the media that one participant currently receives.
+// A View describes the media that one participant currently receives. A slot is one of the
+// participant's incoming streams, which the node switches between senders.
 type View struct {
 	Speaking []identity.UserID // active speakers on any node, loudest first as of the last change
 	Audio    []identity.UserID // by slot; zero for an empty slot

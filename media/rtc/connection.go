@@ -77,7 +77,7 @@ func (c *connection) settings() webrtc.SettingEngine {
 	e.SetDTLSRetransmissionInterval(flightTime)
 	e.SetDTLSInsecureSkipHelloVerify(true) // ICE has proven the address
 	e.SetSRTPReplayProtectionWindow(replayWindow)
-	e.SetICETCPMux(tcpDoors(c.listeners))
+	e.SetICETCPMux(tcpMux(c.listeners))
 	e.SetIPFilter(func(ip net.IP) bool {
 		a, ok := netip.AddrFromSlice(ip)
 		return ok && c.listeners[a.Unmap()] != nil
@@ -233,8 +233,8 @@ func (c *connection) prepare() error {
 			}
 			continue
 		}
-		// Each slot has its own stream ID. Otherwise a browser would delay one person's audio to
-		// synchronise it with another's video.
+		// Each slot (outgoing stream) has its own stream ID. Otherwise a browser would delay
+		// one person's audio to synchronise it with another's video.
 		out, err := webrtc.NewTrackLocalStaticRTP(s.format.capability(), "track"+s.mid, "slot"+s.mid)
 		if err != nil {
 			return err
@@ -279,7 +279,7 @@ func (c *connection) readTrack(remote *webrtc.TrackRemote, receiver *webrtc.RTPR
 		p.room.unlock()
 		return
 	}
-	c.readers.Add(2) // safe: close waits only after p.out is set
+	c.readers.Add(2) // safe: connection.close waits only after p.removed is set
 	p.room.unlock()
 	defer c.readers.Done()
 	go func() {

@@ -19,16 +19,17 @@ import (
 // A site is a local address at which the node can listen for media.
 type site struct {
 	addr netip.Addr
-	// inner means that only clients on this machine may use the address. Browsers exclude loopback
-	// from ICE, so even a node that listens only on loopback must be reachable for them at another
-	// of its addresses.
+	// If inner is set, only clients on this machine may use the address. Browsers exclude
+	// loopback from ICE. So a node that is set to listen only on loopback must also accept
+	// local browsers at the machine's other addresses.
 	inner bool
 	up    bool // the interface has a carrier; browsers ignore the others
 }
 
-// sites returns the addresses at which to listen now. For a specific address that is only this
-// address. For the unspecified address it is all addresses of that family. For loopback it is
-// loopback, and the machine's other addresses as inner sites.
+// sites returns the addresses at which to listen now, given the configured address:
+//   - for a specific address, only that address;
+//   - for the unspecified address, all addresses of that family;
+//   - for loopback, loopback and, as inner sites, the machine's other addresses.
 func sites(listen netip.Addr) (out []site, err error) {
 	if !listen.IsUnspecified() {
 		out = append(out, site{addr: listen, up: true})

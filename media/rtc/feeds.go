@@ -52,8 +52,8 @@ func (s *Server) Publish(ctx context.Context, name string, o media.Offer) (Sessi
 	})
 }
 
-// replacePublisher removes the current publisher, and also the viewers if next has another video
-// codec.
+// replacePublisher removes the current publisher. It also removes the viewers if the new
+// publisher's offer has another video codec.
 func (r *room) replacePublisher(next *offer) {
 	if old := r.publisher(); old != nil && old.offer.video().codec == next.video().codec {
 		r.drop(old)

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A picture is a camera or a shared screen that can be put on a video slot.
+// A picture is a camera or a shared screen that can be put on a video slot, which is one of a
+// receiver's outgoing streams. A camera may have a low and a high quality layer.
 type picture struct {
 	least *track // the lowest live layer
 	best  *track // the high layer, or nil if only one layer is live
@@ -48,9 +49,9 @@ func (r *room) arrange(now time.Time) {
 	r.span.endChoice(now)
 }
 
-// choose picks the tracks that fit a participant's bandwidth. It first picks the low layer of as
-// many pictures as there are slots, and then upgrades the first picture, or both if there are only
-// two. The result thin reports that a picture was left out for lack of bandwidth.
+// choose picks the tracks that fit a participant's bandwidth. It first picks the low layer of
+// as many pictures as there are slots, and then upgrades the first picture, or both if there
+// are only two. The second result reports that a picture was left out for lack of bandwidth.
 func (p *participant) choose(all []picture) (chosen []*track, thin bool) {
 	slots := 0
 	for _, sl := range p.slots {

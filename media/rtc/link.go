@@ -15,9 +15,9 @@ const (
 	maxHold    = time.Minute
 )
 
-// A link estimates the bandwidth to one receiver. It raises the budget until packets queue up, or
-// more are lost than is normal for a radio. It then lowers the budget to below the rate that
-// arrived.
+// A link estimates the bandwidth to one receiver; the estimate is called the budget. The budget
+// rises until packets queue up, or more are lost than is normal for a radio. It is then lowered
+// to below the rate that arrived.
 type link struct {
 	budget int // bit/s
 

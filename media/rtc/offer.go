@@ -213,8 +213,8 @@ func (o *offer) count(video bool) (sends, receives int) {
 }
 
 // selectFormats picks the format with the highest rank for each section. Rank zero means
-// unacceptable. The text need names the acceptable formats in the error.
-func (o *offer) selectFormats(rank func(format) int, need string) error {
+// unacceptable. acceptable names the acceptable formats, for the error message.
+func (o *offer) selectFormats(rank func(format) int, acceptable string) error {
 	for i := range o.sections {
 		s, best := &o.sections[i], 0
 		// Chromium skips the encoded transforms of a sendrecv section, so its frames would not be
@@ -228,7 +228,7 @@ func (o *offer) selectFormats(rank func(format) int, need string) error {
 			}
 		}
 		if best == 0 {
-			return errOffer("it needs " + need)
+			return errOffer("it needs " + acceptable)
 		}
 	}
 	return nil

@@ -31,13 +31,13 @@ type participant struct {
 	silent  bool      // nothing was received for quietAfter
 	giveUp  time.Time // deadline for becoming ready
 	rights  Rights
-	wish    Wish
-	stream  *stream // nil over UDP
-	sender  *sender // nil if the client only receives
-	slots   []*slot
-	link    link
-	parcels []parcel // packets queued in the room's round
-	thin    bool     // see View.Thin
+	wish    Wish     // preferences for received video
+	stream  *stream  // the client's TCP connection; nil over UDP
+	sender  *sender  // nil if the client only receives
+	slots   []*slot  // the outgoing streams to the client
+	link    link     // bandwidth estimate
+	parcels []parcel // packets queued for the room's next batch
+	thin    bool     // video is withheld because the link is slow
 
 	endpoint *Endpoint // of a feed's publisher, or nil
 }
@@ -143,7 +143,8 @@ func (p *participant) usable() bool {
 	return p.ready && !p.removed && (p.stream != nil || !p.rights.TCPOnly)
 }
 
-func (p *participant) tick(now time.Time, second bool) {
+// tick does the participant's periodic work. fullSecond is true once a second.
+func (p *participant) tick(now time.Time, fullSecond bool) {
 	if !p.ready {
 		if now.After(p.giveUp) {
 			p.stop()
@@ -153,7 +154,7 @@ func (p *participant) tick(now time.Time, second bool) {
 	if (p.room.ticks+int(p.ssrc>>8))%reportTicks == 0 { // not to all at once
 		p.report(now)
 	}
-	if second {
+	if fullSecond {
 		p.link.judge(now)
 	}
 }

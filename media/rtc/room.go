@@ -18,7 +18,7 @@ const (
 	secondTicks = 10 // between updates of rates and bandwidth estimates
 )
 
-// A roomID identifies a call or a feed.
+// A roomID identifies a call or a feed (a camera's stream).
 type roomID struct {
 	call media.CallID
 	feed string
@@ -34,8 +34,9 @@ const (
 	feed
 )
 
-// A room holds the forwarding state of one call or feed on this node. One lock guards it with all
-// its participants, tracks and slots, so a packet takes the lock once for all receivers.
+// A room holds the forwarding state of one call or feed on this node. One lock guards the room
+// with all its participants, tracks (incoming streams) and slots (outgoing streams), so a
+// packet takes the lock once for all receivers.
 type room struct {
 	s    *Server
 	id   roomID
@@ -51,15 +52,15 @@ type room struct {
 	senders  []*sender         // on all nodes, in order of video priority
 	seated   []*sender         // the active speakers, whose audio is forwarded
 	speaking []identity.UserID // see View.Speaking
-	span     *span             // nil while the call is on this node alone
+	span     *span             // the connection to the call's other nodes; nil while there are none
 
 	ticks   int
 	stale   bool // the video slots must be assigned again
 	changed bool // Config.Changed is due
 
-	round round
+	round round // packets waiting to be sent together
 
-	batching                     bool       // the room holds the server's batch
+	batching                     bool       // socket writes are deferred until unlock
 	plain                        rtp.Packet // reused for the packet being sent
 	forwarded, dropped, repeated int        // packet counts since the lock was taken
 }

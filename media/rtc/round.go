@@ -15,9 +15,9 @@ const (
 	frameTime  = 20 * time.Millisecond
 )
 
-// A round is a batch of packets that a room sends together, grouped by receiver. Most of a packet's
-// cost, in pion and in the kernel, is per receiver, so a second packet sent to the same receiver at
-// once is cheap.
+// A round is a batch of packets that a room sends together, grouped by receiver. Most of the
+// cost of sending, in pion and in the kernel, is per receiver. A second packet in the same
+// batch to the same receiver is therefore cheap.
 type round struct {
 	payloads []byte         // storage for the parcels' payloads
 	to       []*participant // participants that have parcels queued
@@ -27,7 +27,8 @@ type round struct {
 	waits    bool // the timer is running
 }
 
-// A parcel is a packet queued for one slot, with that slot's sequence number and timestamp.
+// A parcel is a packet queued for one slot (a receiver's outgoing stream), with that slot's
+// sequence number and timestamp.
 type parcel struct {
 	slot    *slot
 	seq     uint16

@@ -67,7 +67,8 @@ func (p *participant) ntp(now time.Time) uint64 {
 	return uint64(p.began.Unix()+from1900+int64(d/time.Second))<<32 | uint64(d%time.Second)<<32/uint64(time.Second)
 }
 
-// report sends the client receiver reports for its tracks and sender reports for its slots.
+// report sends the client receiver reports for the tracks that it sends, and sender reports for
+// the slots, the streams that it receives.
 func (p *participant) report(now time.Time) {
 	received := &rtcp.ReceiverReport{SSRC: p.ssrc}
 	if p.sender != nil {

@@ -27,10 +27,10 @@ type Config struct {
 	Bus *cascade.Bus
 	Log *slog.Logger
 
-	// Connected is called when a participant's media starts to flow. Gone is called when its
-	// connection has ended; left means that the client closed it. Changed is called, at most ten
-	// times a second, when the result of View or Reach may have changed. All three run on the
-	// server's goroutines and may call the server.
+	// Connected is called when a participant's media starts to flow. Gone is called when a
+	// participant's connection has ended; its last argument is true if the client closed the
+	// connection. Changed is called, at most ten times a second, when the result of View or
+	// Reach may have changed. All three run on the server's goroutines and may call the server.
 	Connected func(call media.CallID, user identity.UserID)
 	Gone      func(call media.CallID, user identity.UserID, left bool)
 	Changed   func(call media.CallID)
@@ -49,7 +49,7 @@ type Figures struct {
 
 // A Server forwards the media of one node's calls.
 //
-// Its locks are taken in this order: opening, mu, a room's, the batch's.
+// Its locks are taken in this order: Server.opening, Server.mu, room.mu, batch.mu.
 type Server struct {
 	cfg Config
 	log *slog.Logger
@@ -215,9 +215,10 @@ func (s *Server) closeUnused() {
 	so.close()
 }
 
-// change runs f on a room under the server's and the room's lock. With create set, it creates a
-// missing room, but does nothing unless the server is running. Without it, it does nothing if the
-// room is missing. A room that is empty and not held afterwards is deleted.
+// change runs f on a room under the server's and the room's lock. If create is true, a missing
+// room is created, but nothing happens unless the server is running. If create is false,
+// nothing happens to a missing room. Afterwards an empty room is deleted, unless it is to be
+// kept until End.
 func (s *Server) change(id roomID, create bool, f func(*room)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

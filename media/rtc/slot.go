@@ -105,8 +105,8 @@ func (sl *slot) target() *track {
 	return sl.from
 }
 
-// forward queues a packet in the room's round if the slot forwards its track. A key frame completes
-// a pending switch.
+// forward queues a packet for the room's next batch if the slot forwards the packet's track. A
+// key frame completes a pending switch.
 func (sl *slot) forward(t *track, index int64, pkt packet, key bool, now time.Time) {
 	r := sl.to.room
 	if key && sl.next == t {

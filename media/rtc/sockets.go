@@ -48,8 +48,9 @@ func openSockets(listen netip.AddrPort, b *batch, log *slog.Logger) (*sockets, e
 	return so, nil
 }
 
-// refresh listens at new addresses and closes the listeners of addresses that are gone. It fails if
-// no listener remains, apart from those of inner sites.
+// refresh listens at new addresses and closes the listeners of addresses that are gone. It
+// fails if no listener remains, not counting the additional ones that serve only this machine's
+// browsers.
 func (so *sockets) refresh() error {
 	sites, lastErr := sites(so.listen.Addr())
 	for a, d := range so.listeners {

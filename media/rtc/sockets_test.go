@@ -22,7 +22,7 @@ func TestLocalOnlyAddressOpensWithoutCapabilities(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.close()
-	ports := tcpDoors{addr: d}
+	ports := tcpMux{addr: d}
 	defer ports.RemoveConnByUfrag("client")
 	if _, err := ports.GetConnByUfrag("client", false, addr.AsSlice()); (err == nil) != (d.tcp != nil) {
 		t.Errorf("TCP is open: %v, but asking for it gives: %v", d.tcp != nil, err)

@@ -19,8 +19,8 @@ const (
 	helloTime = time.Second     // minimum interval between requests for one node's senders
 )
 
-// A span connects a room to the other nodes of its call, over the bus. A nil span does nothing. The
-// room's lock guards it.
+// A span connects a room (one call's forwarding state) to the other nodes of the call, over the
+// bus. A nil span does nothing. The room's lock guards it.
 type span struct {
 	room   *room
 	member *cascade.Member   // nil while joining the topic fails
@@ -30,7 +30,7 @@ type span struct {
 
 	gone    []announcement  // departures not yet announced
 	wanted  map[*track]bool // remote video tracks requested from the bus
-	carried map[*track]bool // during arrange: remote tracks that fit their route
+	carried map[*track]bool // while video is being assigned: remote tracks that fit their route
 	buf     []byte
 }
 
@@ -39,7 +39,7 @@ type farNode struct {
 	way            cascade.Way
 	senders        map[uint32]*sender
 	link           link      // bandwidth estimate for the high layers requested from it
-	free, freeHigh int       // during arrange: bit/s left for all video, and for high layers
+	free, freeHigh int       // while video is being assigned: bit/s left for all video, and for high layers
 	owed           byte      // saysAll or saysHello if that message is pending, else zero
 	greeted        time.Time // when such a message was last sent
 }
@@ -140,8 +140,8 @@ func (s *sender) announcement() announcement {
 	return a
 }
 
-// differs reports whether a differs enough from b to be announced: in the user, or in a rate by
-// more than a factor of 1.5.
+// differs reports whether the announcement differs enough from an earlier one to be sent: in
+// the user, or in a rate by more than a factor of 1.5.
 func (a announcement) differs(b announcement) bool {
 	for i, r := range a.rates {
 		if x, y := int(r), int(b.rates[i]); 2*x > 3*y || 2*y > 3*x {
@@ -228,9 +228,9 @@ func (sp *span) tick(now time.Time) {
 	}
 }
 
-// judge updates the bandwidth estimates for the routes from other nodes, once a second. A route's
-// rate does not reveal competing traffic. That shows only when the bus drops some or all of a high
-// layer.
+// judge updates the bandwidth estimates for the routes from other nodes, once a second. A
+// route's rate does not reveal competing traffic. Such traffic shows only when the bus drops
+// some or all packets of a camera's high layer.
 func (sp *span) judge(now time.Time) {
 	for t := range sp.wanted {
 		if l := &t.sender.far.link; t.kind == high && now.Sub(t.last) > stillAfter[t.kind]+settleTime {
@@ -312,12 +312,12 @@ func (sp *span) handleControl(n *farNode, msgType byte, b []byte, now time.Time)
 	}
 }
 
-// applyAnnouncements updates a node's senders. If all is set, senders that are not in the list are
-// removed.
-func (sp *span) applyAnnouncements(n *farNode, list []announcement, all bool) {
+// applyAnnouncements updates a node's senders. If isComplete is set, senders that are not in
+// the list are removed.
+func (sp *span) applyAnnouncements(n *farNode, list []announcement, isComplete bool) {
 	r := sp.room
 	before := n.senders
-	if all {
+	if isComplete {
 		n.senders = make(map[uint32]*sender)
 	}
 	for _, a := range list {
@@ -369,8 +369,8 @@ func (sp *span) serve(t *track, r request, now time.Time) {
 	}
 }
 
-// beginChoice resets each route's video allowance before slots are assigned. Audio is deducted
-// first.
+// beginChoice resets each route's video allowance before tracks are assigned to slots (the
+// receivers' outgoing streams). Audio is deducted first.
 func (sp *span) beginChoice() {
 	if sp == nil {
 		return

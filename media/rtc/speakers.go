@@ -8,10 +8,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Audio levels, in dB below the maximum. Clients report their own levels, so anything louder than
-// loudest is capped.
+// Audio levels, in dB below the maximum, so a lower number is louder. Clients report their own
+// levels, so the node caps them.
 const (
-	loudest  = 20
+	loudest  = 20 // the cap
 	ordinary = 40 // assumed for a client that reports no level
 	spoken   = 50 // anything louder is speech, not background noise
 	audible  = 70
@@ -27,7 +27,7 @@ const (
 
 // loudness holds a sender's recent audio level.
 type loudness struct {
-	score                                float64 // smoothed dB above audible
+	score                                float64 // smoothed dB above the threshold of audibility
 	lastAudible, lastSpeech, activeSince time.Time
 }
 
@@ -78,8 +78,8 @@ func (r *room) deactivateSpeaker(s *sender) {
 	}
 }
 
-// assignAudioSlots puts the active speakers on every participant's audio slots. A speaker keeps the
-// same slot, and no participant receives their own audio.
+// assignAudioSlots puts the active speakers on every participant's audio slots (outgoing
+// streams). A speaker keeps the same slot, and no participant receives their own audio.
 func (r *room) assignAudioSlots() {
 	for _, p := range r.all {
 		for _, sl := range p.slots {

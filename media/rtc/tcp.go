@@ -70,7 +70,7 @@ type stream struct {
 
 	mu            sync.Mutex
 	waiting       []byte
-	speech, video int // bytes of each kind in waiting
+	speech, video int // queued bytes of audio and of video
 	closed        bool
 }
 
@@ -144,11 +144,11 @@ func (s *stream) Close() error {
 	return nil
 }
 
-// tcpDoors is an ice.TCPMux that selects the listener by local address. Pion's own multi-port mux
+// tcpMux is an ice.TCPMux that selects the listener by local address. Pion's own multi-port mux
 // would offer every port at every address.
-type tcpDoors map[netip.Addr]*listener
+type tcpMux map[netip.Addr]*listener
 
-func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.PacketConn, error) {
+func (t tcpMux) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.PacketConn, error) {
 	a, _ := netip.AddrFromSlice(local)
 	d := t[a.Unmap()]
 	if d == nil || d.tcp == nil {
@@ -157,7 +157,7 @@ func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.P
 	return d.tcp.GetConnByUfrag(ufrag, isIPv6, local)
 }
 
-func (t tcpDoors) RemoveConnByUfrag(ufrag string) {
+func (t tcpMux) RemoveConnByUfrag(ufrag string) {
 	for _, d := range t {
 		if d.tcp != nil {
 			d.tcp.RemoveConnByUfrag(ufrag)
@@ -166,4 +166,4 @@ func (t tcpDoors) RemoveConnByUfrag(ufrag string) {
 }
 
 // Close does nothing: the sockets outlive each client.
-func (t tcpDoors) Close() error { return nil }
+func (t tcpMux) Close() error { return nil }

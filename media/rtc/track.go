@@ -88,7 +88,7 @@ type track struct {
 	kind    kind
 	section *section // nil for a track of another node
 	rid     string
-	takers  []*slot // slots that forward the track or wait for its key frame
+	takers  []*slot // slots (outgoing streams) that forward the track or wait for its key frame
 
 	// Packets are identified by an index: an extended sequence number that does not wrap, and that
 	// jumps ahead when the sender restarts its numbering.
@@ -180,10 +180,10 @@ func (t *track) take(pkt packet, now time.Time) {
 // firstRate is the bit/s assumed for a track until it is measured.
 var firstRate = [kinds]int{low: 100_000, high: 600_000, screen: 300_000}
 
-// note assigns a packet its index and adds it to the history, with its payload if keep is set. No
-// index is reported as fresh twice, because SRTP must never encrypt two payloads under one sequence
-// number.
-func (t *track) note(pkt packet, keep bool, now time.Time) (index int64, fresh bool) {
+// note assigns a packet its index and adds it to the history, with its payload if keepPayload
+// is set. No index is reported as fresh twice, because SRTP must never encrypt two payloads
+// under one sequence number.
+func (t *track) note(pkt packet, keepPayload bool, now time.Time) (index int64, fresh bool) {
 	first := t.history == nil
 	if first {
 		t.history = make([]kept, voiceHistory+boolInt(t.kind != voice)*(videoHistory-voiceHistory))
@@ -205,8 +205,8 @@ func (t *track) note(pkt packet, keep bool, now time.Time) (index int64, fresh b
 	if k.index == index {
 		return 0, false
 	}
-	*k = kept{index: index, stamp: pkt.stamp, marker: pkt.marker, hasPayload: keep, payload: k.payload[:0]}
-	if keep {
+	*k = kept{index: index, stamp: pkt.stamp, marker: pkt.marker, hasPayload: keepPayload, payload: k.payload[:0]}
+	if keepPayload {
 		k.payload = append(k.payload, pkt.payload...)
 		for i := max(t.newest+1, index-maxMissing); i < index; i++ {
 			t.missing = append(t.missing, missing{index: i})
@@ -269,8 +269,9 @@ func (t *track) askKey(now time.Time) {
 	}
 }
 
-func (t *track) tick(now time.Time, second bool) {
-	if second {
+// tick does the track's periodic work. fullSecond is true once a second.
+func (t *track) tick(now time.Time, fullSecond bool) {
+	if fullSecond {
 		if t.sender.local != nil && t.bytes > 0 {
 			t.rate = (t.rate + 8*(t.bytes+overhead*t.packets)) / 2
 		}

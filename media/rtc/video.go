@@ -9,9 +9,10 @@ const (
 	vp8Partition = 0x07
 )
 
-// bareVP8 reduces a payload's descriptor to its first byte, in place. Picture IDs would jump
-// whenever a slot switches tracks. Without them, receivers rely on sequence numbers, and one
-// payload serves all slots. It returns nil if no data follows the descriptor.
+// bareVP8 reduces a payload's descriptor to its first byte, in place. That removes the picture
+// ID, which would jump whenever a receiver is switched to another track. Without picture IDs,
+// receivers rely on sequence numbers, and one payload serves all of them. The result is nil if
+// no data follows the descriptor.
 func bareVP8(b []byte) []byte {
 	n := 1
 	if len(b) > 2 && b[0]&vp8Extended != 0 {

@@ -79,8 +79,8 @@ func parseAnnouncements(b []byte) (out []announcement, ok bool) {
 	return out, len(b) == 0
 }
 
-// A request is one node's feedback on another node's track. Any request keeps a video track
-// published.
+// A request is one node's feedback on another node's track. Any request for a video track also
+// makes its node keep publishing the track.
 type request struct {
 	number uint32
 	kind   kind

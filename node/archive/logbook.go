@@ -22,7 +22,8 @@ type Logbook struct {
 	Rules    Rules
 	Notaries *Notaries
 	Of       func(reader identity.UserID) (chat.Logbook, error) // returns the user's queue of audit data
-	// Proofs tells for which periods the archive has all messages of each node. It may be nil.
+	// Proofs returns, for each node, the periods for which the archive has all of that node's
+	// messages. It may be nil.
 	Proofs func(ctx context.Context, reader identity.UserID) ([]compliance.NodeProof, error)
 }
 
@@ -42,10 +43,10 @@ func (l Logbook) forReader(ctx context.Context, reader identity.UserID) (chat.Lo
 	return book, current, err
 }
 
-// Next returns the pending read receipts and, if network is set, the current state of the
-// network. A user whom no policy names any more still gets the receipts that were encrypted for
-// them, but not the network's state.
-func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool) (out wire.Logbook, err error) {
+// Next returns the pending read receipts and, if withNetwork is set, the current state of the
+// network. A former archive user, whom no policy names any more, still gets the receipts that
+// were encrypted for that user, but not the network's state.
+func (l Logbook) Next(ctx context.Context, reader identity.UserID, withNetwork bool) (out wire.Logbook, err error) {
 	book, current, err := l.forReader(ctx, reader)
 	if err != nil {
 		return out, err
@@ -61,7 +62,7 @@ func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool)
 		out.IDs = append(out.IDs, e.ID.String())
 	}
 	out.IDs = slices.Compact(out.IDs)
-	if network && current {
+	if withNetwork && current {
 		gaps, epochs, err := book.Gaps()
 		if err != nil {
 			return out, err
@@ -75,7 +76,10 @@ func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool)
 		for _, g := range gaps {
 			facts = append(facts, l.gapEvent(g, now))
 		}
-		for _, e := range append(epochs, envelope.EpochID{}) { // the zero epoch closes the gaps of copies that could not be decrypted
+		// An epoch is a period in which a sender uses one key. The archiver closes the gaps of
+		// the listed epochs that are no longer reported. The zero epoch stands for copies that
+		// could not be decrypted.
+		for _, e := range append(epochs, envelope.EpochID{}) {
 			out.Epochs = append(out.Epochs, e.String())
 		}
 	}

@@ -51,7 +51,7 @@ func joinNames(people []compliance.Person) string {
 }
 
 // audienceEvent returns the event that lists the users for whom a message was encrypted. The
-// same users always give the same subject.
+// event's Subject is a hash of their IDs, so the same users always give the same Subject.
 func (s Recorder) audienceEvent(ids []identity.UserID, at time.Time) *compliance.Record {
 	people, h := s.withNames(ids...), sha256.New()
 	for _, id := range ids {

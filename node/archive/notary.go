@@ -10,9 +10,9 @@ import (
 	"outrider/offline/compliance"
 )
 
-// Notaries holds a compliance.Notary for each logged-in user, to sign that user's archive. A
-// user's own key is available only during login, so it then certifies a temporary signing key
-// that stays in memory.
+// Notaries holds a compliance.Notary, a signer of archives, for each logged-in user. A user's
+// own key is available only during login. At that time it certifies a temporary signing key,
+// which stays in memory.
 type Notaries struct {
 	clock    func() (time.Time, chat.ClockSource)
 	unlocked func(identity.UserID) bool
@@ -21,10 +21,10 @@ type Notaries struct {
 	byUser map[identity.UserID]userNotary
 }
 
-// NewNotaries returns an empty set. clock is the node's clock, and open reports whether a
+// NewNotaries returns an empty set. clock is the node's clock, and unlocked reports whether a
 // user's keys are unlocked.
-func NewNotaries(clock func() (time.Time, chat.ClockSource), open func(identity.UserID) bool) *Notaries {
-	return &Notaries{clock: clock, unlocked: open}
+func NewNotaries(clock func() (time.Time, chat.ClockSource), unlocked func(identity.UserID) bool) *Notaries {
+	return &Notaries{clock: clock, unlocked: unlocked}
 }
 
 type userNotary struct {
@@ -72,8 +72,8 @@ func (s *Notaries) add(user identity.UserID, key identity.PrivateKey) error {
 	return nil
 }
 
-// Sign dates st by this node's clock and signs it for user. The archiver supplies st. Sign
-// returns chat.ErrLocked unless the user is logged in.
+// Sign dates a statement, which the archiver supplies, by this node's clock and signs it for
+// user. Sign returns chat.ErrLocked unless the user is logged in.
 func (s *Notaries) Sign(user identity.UserID, st compliance.Statement) ([]byte, error) {
 	s.mu.Lock()
 	n := s.byUser[user]

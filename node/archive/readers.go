@@ -25,7 +25,8 @@ var _ chat.Archive = Named{}
 // the next minute, so that it covers no message sent before the policy was made.
 const configMinute = time.Minute
 
-// Lost implements chat.Archive.
+// Lost implements chat.Archive. It reports whether disk damage has destroyed policies that have not
+// arrived again.
 func (n Named) Lost() bool { return n.State().Lost }
 
 // Readers returns the archive users of all security groups, each with the earliest time from

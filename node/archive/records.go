@@ -132,11 +132,11 @@ func clockName(c chat.ClockSource) string {
 	return "unsynced"
 }
 
-// formatSent formats the sender's timestamp. It returns "" if that equals the record's time at,
+// formatSent formats the sender's timestamp. It returns "" if the timestamp equals recordTime,
 // or if its year does not fit the format.
-func formatSent(sent, at time.Time) string {
+func formatSent(sent, recordTime time.Time) string {
 	sent = sent.UTC()
-	if sent.Equal(at) || sent.Year() > 9999 {
+	if sent.Equal(recordTime) || sent.Year() > 9999 {
 		return ""
 	}
 	return sent.Format("2006-01-02T15:04:05.000Z07:00")
@@ -235,9 +235,9 @@ func setAddress(c *compliance.Call, a netip.AddrPort) {
 	}
 }
 
-// callBegan returns the start time of a call whose end has the archive time end. It subtracts
-// the ringing time and the duration, both measured by the caller's clock. A ringing time that
-// is negative or over an hour is ignored.
+// callBegan returns the start time of a call, given the time that the archive records for its
+// end. It subtracts the ringing time and the duration, both measured by the caller's clock. A
+// ringing time that is negative or over an hour is ignored.
 func callBegan(e chat.ArchiveEntry, end time.Time) time.Time {
 	took := e.Sent.Sub(e.Call.Began)
 	if took < e.Call.Duration || took-e.Call.Duration > maxClockSkew {

@@ -8,8 +8,8 @@ import (
 	"outrider/offline/compliance"
 )
 
-// policySender is the sender recorded for changes to a default room, which a policy makes and
-// not a user.
+// policySender is the sender recorded for changes to a default room. Such a room is defined by
+// a policy, so no user makes its changes.
 const policySender = "(policy)"
 
 // roomRecords returns one record for each kind of difference between a room's previous and new
@@ -47,7 +47,7 @@ func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.R
 			Masters: names(after.Moderators), Members: names(after.Members),
 		}
 	}
-	if before == nil || before.Deleted && !after.Deleted { // a deletion can turn out void
+	if before == nil || before.Deleted && !after.Deleted { // a room reappears if its deletion turns out to be invalid
 		add(compliance.TypeCreateRoom, settings(compliance.ChangeMasters|compliance.ChangeTTL|compliance.ChangeTitle|compliance.ChangeDescription|compliance.ChangeBOR))
 		before = &after
 	}

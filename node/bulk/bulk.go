@@ -43,8 +43,9 @@ func (c sendfileConn) ReadFrom(r io.Reader) (int64, error) {
 	return sent + n, err
 }
 
-// sendFile sends up to n bytes from the file's current position. It reports no error: the
-// ordinary copy that follows hits the same one, and can tell a file error from a socket error.
+// sendFile sends up to n bytes from the file's current position. It reports no error, because
+// the ordinary copy that follows runs into the same error, and can tell a file error from a
+// socket error.
 func (c sendfileConn) sendFile(f *os.File, n int64) (sent int64) {
 	to, err := c.unix.SyscallConn()
 	from, ferr := f.SyscallConn()

@@ -13,7 +13,8 @@ const blockSize = 4 << 20
 
 // Save copies r into the new file f, which the caller then syncs. It writes one block while
 // reading the next, and bypasses the page cache with O_DIRECT. Otherwise a large file would
-// evict everything else from the cache, and all of the waiting would fall on the sync.
+// evict everything else from the cache, and the final sync would have to wait for the whole
+// file to be written.
 func Save(f *os.File, r io.Reader) (n int64, err error) {
 	memory, err := unix.Mmap(-1, 0, 2*blockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // O_DIRECT needs aligned memory
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 // A callTopic is the bus subscription of a one-to-one call whose other side may be on another node.
 // Both nodes join the call's topic, and so learn of each other and of the route between them.
 type callTopic struct {
-	bus  *cascade.Member
+	bus *cascade.Member
+	// the route to each other node in the topic
 	ways []cascade.Way
 }
 
@@ -33,23 +34,23 @@ func (c *Calls) supportsRemoteCalls(user identity.UserID) bool {
 	return c.node.Roster.Understands(user, uint64(content.KindCalls))
 }
 
-// mayCall returns the reason, if any, why user cannot call the user to. It checks the policies, the
+// mayCall returns the reason, if any, why user cannot call callee. It checks the policies, the
 // route and the callee's version before anything rings.
-func (c *Calls) mayCall(ctx context.Context, user, to identity.UserID) error {
-	if _, known := c.node.Name(to); !known {
+func (c *Calls) mayCall(ctx context.Context, user, callee identity.UserID) error {
+	if _, known := c.node.Name(callee); !known {
 		return chat.ErrNotFound
 	}
-	if err := c.mayTalk(user, to); err != nil {
+	if err := c.mayTalk(user, callee); err != nil {
 		return err
 	}
-	switch here, err := c.hosts(to); {
+	switch here, err := c.hosts(callee); {
 	case err != nil:
 		return fmt.Errorf("call: %w", err)
 	case here:
 		return nil
-	case !c.canReach(ctx, c.node.Roster.NodesOf(to)):
+	case !c.canReach(ctx, c.node.Roster.NodesOf(callee)):
 		return media.ErrNoLink
-	case !c.supportsRemoteCalls(to):
+	case !c.supportsRemoteCalls(callee):
 		return ErrElsewhere
 	}
 	return nil
@@ -126,8 +127,8 @@ func (c *Calls) mayBeElsewhere(call media.Call) bool {
 	return !here || len(c.node.Roster.Devices(call.In.User())) > 1
 }
 
-// handleReach passes the nodes in a call's topic to the SFU and the state machine. For an incoming
-// call, only the caller's node counts.
+// handleReach passes the nodes in a call's topic to the SFU (the media forwarder) and the state
+// machine. For an incoming call, only the caller's node counts.
 func (c *Calls) handleReach(call media.Call, l *callTopic, ways []cascade.Way) {
 	c.step(context.Background(), func(now time.Time) []media.Effect {
 		if c.topics[call.ID] != l {

@@ -1,5 +1,6 @@
-// Package calls runs calls and conferences on a node. It connects the call state machine (media),
-// the encrypted messages that carry its signals (chat), the SFU (media/rtc) and the web app (api).
+// Package calls runs calls and conferences on a node. It connects the call state machine
+// (media), the encrypted messages that carry its signals (chat), the selective forwarding unit
+// or SFU that relays the media (media/rtc), and the web app (api).
 //
 // Start with [New] and [Calls.Run]. [Routes] returns the HTTP endpoints for one-to-one calls, and
 // [Calls.Conferences] the service behind those for conferences.
@@ -36,7 +37,7 @@ type Deps struct {
 	Session  func(identity.UserID) (*users.Session, bool)                 // false if the user is locked
 	Now      func() time.Time                                             // the node's clock
 	Changed  func(Call)                                                   // notifies the user's browsers of a call's change
-	Seated   func(user identity.UserID, conference media.CallID, in bool) // notifies them of a conference join or leave
+	Seated   func(user identity.UserID, conference media.CallID, in bool) // notifies the browsers of a conference join or leave
 	Bus      *cascade.Bus
 	Roster   chat.Roster
 	Policies chat.Policies
@@ -199,7 +200,7 @@ func (c *Calls) name(id identity.UserID) string {
 	return "user " + id.String()[:8]
 }
 
-// connected and gone are callbacks of the SFU.
+// connected is the SFU's callback for a user whose media has connected.
 func (c *Calls) connected(id media.CallID, user identity.UserID) {
 	c.step(context.Background(), func(time.Time) []media.Effect {
 		if e, ok := c.machine.Connected(user, id); ok {
@@ -209,9 +210,11 @@ func (c *Calls) connected(id media.CallID, user identity.UserID) {
 	})
 }
 
-func (c *Calls) gone(id media.CallID, user identity.UserID, left bool) {
+// gone is the SFU's callback for a user whose media has stopped. closed is true if the client
+// closed the connection, and false if the connection broke.
+func (c *Calls) gone(id media.CallID, user identity.UserID, closed bool) {
 	c.step(context.Background(), func(now time.Time) []media.Effect {
-		c.machine.Lost(now, user, id, left)
+		c.machine.Lost(now, user, id, closed)
 		return nil
 	})
 }

@@ -19,10 +19,13 @@ import (
 // Conferences returns the service behind the conference endpoints.
 func (c *Calls) Conferences() conferences.Service { return conferenceService{c} }
 
+// A conferenceService implements conferences.Service. It checks policies and membership, and
+// leaves the rest to the conference manager.
 type conferenceService struct{ calls *Calls }
 
 func (m conferenceService) Name(id identity.UserID) string { return m.calls.name(id) }
 
+// Seats returns the conference manager, or ErrCallsOff.
 func (m conferenceService) Seats() (*conference.Manager, error) {
 	if m.calls == nil {
 		return nil, ErrCallsOff
@@ -70,6 +73,7 @@ func (m conferenceService) Start(ctx context.Context, id identity.UserID, in ide
 	return u.session.Message(ctx, message)
 }
 
+// mayStart returns an error unless the user is a member of the group or room.
 func (m conferenceService) mayStart(u user, in identity.Conversation) error {
 	members, err := u.Room(in)
 	if _, inside := members[u.ID()]; err == nil && !inside {
@@ -85,6 +89,7 @@ func (m conferenceService) Invite(ctx context.Context, at conference.Seat, guest
 	return m.calls.conferences.Invite(context.WithoutCancel(ctx), at, guest)
 }
 
+// Join adds a user to the conference that the given chat message announces.
 func (m conferenceService) Join(ctx context.Context, id identity.UserID, call media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error) {
 	u, err := m.availableUser(id)
 	if err != nil {
@@ -117,8 +122,8 @@ type user struct {
 
 func (u user) ID() identity.UserID { return u.session.User }
 
-// Room implements conference.User. All members of a group count as moderators, because they have
-// equal rights.
+// Room implements conference.User. It maps each member to whether that member is a moderator.
+// All members of a group count as moderators, because they have equal rights.
 func (u user) Room(in identity.Conversation) (map[identity.UserID]bool, error) {
 	r, err := u.session.Room(context.Background(), in)
 	members := make(map[identity.UserID]bool, len(r.Members))
@@ -128,6 +133,7 @@ func (u user) Room(in identity.Conversation) (map[identity.UserID]bool, error) {
 	return members, err
 }
 
+// Keep posts a conference's record as a message in the conversation, and returns the message's ID.
 func (u user) Keep(ctx context.Context, in identity.Conversation, r conference.Record) ([16]byte, error) {
 	k := &content.Conference{Pass: r.Pass, Invite: r.Invite, Broadcast: r.Meeting.Broadcast, Video: r.Video}
 	if r.Status == media.StatusStarting {
@@ -139,7 +145,7 @@ func (u user) Keep(ctx context.Context, in identity.Conversation, r conference.R
 	return m.ID, err
 }
 
-// A forwarder adapts the SFU to conference.Forwarder.
+// A forwarder adapts the SFU, which relays the media, to conference.Forwarder.
 type forwarder struct{ *rtc.Server }
 
 func (f forwarder) Enter(ctx context.Context, id media.CallID, user identity.UserID, o media.Offer, r conference.Rights) (media.Answer, error) {

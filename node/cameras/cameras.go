@@ -49,9 +49,9 @@ var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 // Deps holds the parts of the node that cameras depend on.
 type Deps struct {
 	Forwarder *rtc.Server
-	Path      string // path of the file FileName
-	Shelf     *keep.Shelf
-	RTSPPort  uint16 // 0 if RTSP is off
+	Path      string      // path of the file FileName
+	Shelf     *keep.Shelf // records repairs of the file
+	RTSPPort  uint16      // 0 if RTSP is off
 	// May returns an error if a user may not watch now, and otherwise whether the user is
 	// restricted to TCP.
 	May func(identity.UserID) (tcpOnly bool, err error)
@@ -78,9 +78,9 @@ func hash(token string) []byte {
 	return sum[:]
 }
 
-// New returns the node's cameras, or nil if on is false or there is no Forwarder.
-func New(on bool, d Deps) *Cameras {
-	if !on || d.Forwarder == nil {
+// New returns the node's cameras, or nil if enabled is false or there is no Forwarder.
+func New(enabled bool, d Deps) *Cameras {
+	if !enabled || d.Forwarder == nil {
 		return nil
 	}
 	return &Cameras{node: d}
@@ -227,11 +227,12 @@ func (c *Cameras) Admit(name, token string, need Right) error {
 	return c.withToken(name, token, need, func() error { return nil })
 }
 
-// Connect answers the WebRTC offer of a machine that sends (as is Send) or watches.
-func (c *Cameras) Connect(ctx context.Context, name, token string, as Right, o media.Offer) (id rtc.Session, a media.Answer, err error) {
-	err = c.withToken(name, token, as, func() (err error) {
+// Connect answers the WebRTC offer of a machine. The machine publishes the camera's stream if
+// right is Send, and watches the stream otherwise.
+func (c *Cameras) Connect(ctx context.Context, name, token string, right Right, o media.Offer) (id rtc.Session, a media.Answer, err error) {
+	err = c.withToken(name, token, right, func() (err error) {
 		connect := c.node.Forwarder.Play
-		if as == Send {
+		if right == Send {
 			connect = c.node.Forwarder.Publish
 		}
 		id, a, err = connect(ctx, name, o)

@@ -76,8 +76,9 @@ func (w *Watch) Missing() uint64 {
 }
 
 // Run checks the disk until ctx ends. It logs failures and recoveries, resumes a read-only
-// store when there is space again, and maintains the store's reserve. It returns an error if
-// the data directory was replaced, because anything written to the old one would be lost.
+// store when there is space again, and maintains the space that the store sets aside for a full
+// disk. It returns an error if the data directory was replaced, because anything written to the
+// old one would be lost.
 func (w *Watch) Run(ctx context.Context) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()

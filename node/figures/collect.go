@@ -94,7 +94,7 @@ func collectMesh(s *metrics.Set, h wire.Health) {
 }
 
 func collectChannels(s *metrics.Set, channels []wire.Channel) {
-	if len(channels) == 0 { // every metric is there from the start
+	if len(channels) == 0 { // export the series even on a node without a channel
 		channels = []wire.Channel{{Interface: "none", AirtimeS: map[string]float64{"overhead": 0}}}
 	}
 	for _, c := range channels {

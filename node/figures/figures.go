@@ -241,8 +241,8 @@ func resident() uint64 {
 	return pages * uint64(os.Getpagesize())
 }
 
-// Limits of the metrics listener. It is reachable only over loopback, and a scrape is a few
-// kilobytes.
+// maxScrapers limits the connections to the metrics listener. The listener is reachable only
+// over loopback, and a scrape is a few kilobytes.
 const maxScrapers = 16 // connections, at most 4 for each local account
 
 var scrapeTimes = listen.Timeouts{Header: 5 * time.Second, Body: 5 * time.Second, Progress: 10 * time.Second, Drain: time.Second}

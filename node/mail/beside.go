@@ -7,20 +7,20 @@ import (
 	"outrider/mesh/identity"
 )
 
-// tagWatchers records which tags (opaque recipient addresses) chat watches, and which another
-// component does. The mesh agent keeps no reference counts, so a tag is removed there only when
-// neither needs it.
+// tagWatchers records which tags (opaque recipient addresses) chat watches, and which tags one
+// other component watches. The mesh agent keeps no reference counts, so a tag is removed from
+// the agent only when neither of the two needs it.
 type tagWatchers struct {
 	mu           sync.Mutex
 	chat, beside map[identity.Tag]bool
 }
 
-// Watch implements chat.Agent.
+// Watch implements chat.Agent. It adds and removes tags whose messages chat wants to receive.
 func (p *Post) Watch(add, remove []identity.Tag) {
 	p.watchFor(p.watchers.chat, p.watchers.beside, add, remove)
 }
 
-// WatchBeside is Watch for a single component other than chat.
+// WatchBeside is like Watch, for the one component besides chat that watches tags.
 func (p *Post) WatchBeside(add, remove []identity.Tag) {
 	p.watchFor(p.watchers.beside, p.watchers.chat, add, remove)
 }

@@ -19,8 +19,9 @@ import (
 	"outrider/node/internal/status"
 )
 
-// maxCarriers is how many carriers (nodes that took a copy) are remembered for one bundle, and
-// maxTraced for how many bundles. Forgetting them only makes a delivery status less detailed.
+// maxCarriers is how many carriers (nodes that took a copy) are remembered for one bundle.
+// maxTraced is the number of bundles whose carriers are remembered. Forgetting carriers only
+// makes a delivery status less detailed.
 const (
 	maxCarriers = 16
 	maxTraced   = 20_000
@@ -31,8 +32,8 @@ type Deps struct {
 	Agent *mesh.Shell
 	Chat  func(chat.Event) // receives the events for chat
 	Wake  func()           // triggers dialling, because there is new data to send
-	// Control is called when a control object has been stored, and Contact when a neighbour's
-	// link comes up or goes down.
+	// Control is called when a control object (a certificate, revocation or policy) has been
+	// stored. Contact is called when a neighbour's link comes up or goes down.
 	Control func(context.Context, bundle.ID)
 	Contact func(peer identity.NodeID, up bool)
 	// CoreNode is the ID under which the core servers appear as a neighbour. Core reports
@@ -41,11 +42,12 @@ type Deps struct {
 	Core     func() (up bool, last time.Time)
 	// Gateway returns the gateway that connects this node to the core. It may be nil.
 	Gateway func() chat.Gateway
-	// Contacts returns the contact history of the last day, timed by the clock Now.
+	// Contacts returns the contact history of the last day. Its times are from the clock in the
+	// field Now.
 	Contacts func(context.Context) ([]status.Contact, error)
 	Now      func() time.Time
 	Log      *slog.Logger
-	// FailingDials lists the nodes that are heard and cannot be dialled. It may be nil.
+	// FailingDials lists the nodes that this node hears but cannot dial. It may be nil.
 	FailingDials func() []identity.NodeID
 	// Radios are the packet radios, and Silence tells when radio silence ends. Both may be nil.
 	Radios  Radios
@@ -76,7 +78,7 @@ func New(d Deps) *Post {
 	return &Post{d: d, Tags: newTags(d.Agent, d.Wake), traces: map[bundle.ID]*carrierTrace{}, watchers: tagWatchers{chat: map[identity.Tag]bool{}, beside: map[identity.Tag]bool{}}}
 }
 
-// Submit implements chat.Agent.
+// Submit implements chat.Agent. It queues a bundle for delivery; readers are the recipients' nodes.
 func (p *Post) Submit(ctx context.Context, b bundle.Bundle, readers []identity.NodeID) error {
 	err := p.d.Agent.Submit(ctx, b, mesh.SubmitOptions{Near: readers})
 	switch {
@@ -90,7 +92,8 @@ func (p *Post) Submit(ctx context.Context, b bundle.Bundle, readers []identity.N
 	return err
 }
 
-// Purge implements chat.Agent.
+// Purge implements chat.Agent. It spreads a record that tells nodes to delete their copies of a
+// bundle.
 func (p *Post) Purge(ctx context.Context, r bundle.PurgeRecord) error {
 	if err := p.d.Agent.Purge(ctx, r); err != nil {
 		return err
@@ -99,7 +102,8 @@ func (p *Post) Purge(ctx context.Context, r bundle.PurgeRecord) error {
 	return nil
 }
 
-// Recheck has relays, gateways and the core verify that they still have unconfirmed bundles.
+// Recheck asks relays, gateways and the core to verify that they still have the given
+// unconfirmed bundles.
 func (p *Post) Recheck(ids []bundle.ID) {
 	p.d.Agent.Recheck(ids...)
 	p.d.Wake()
@@ -108,7 +112,7 @@ func (p *Post) Recheck(ids []bundle.ID) {
 // WatchArchive tells the agent which tags (recipient addresses) belong to an archive user.
 func (p *Post) WatchArchive(tags []identity.Tag) { p.d.Agent.WatchArchive(tags) }
 
-// Consumed implements chat.Agent.
+// Consumed implements chat.Agent. It tells the mesh agent that chat has processed the bundles.
 func (p *Post) Consumed(ctx context.Context, ids []bundle.ID) error {
 	err := p.d.Agent.Consumed(ctx, ids)
 	if errors.Is(err, mesh.ErrUnknown) {
@@ -129,14 +133,14 @@ func (p *Post) Load(ctx context.Context, id bundle.ID) (bundle.Bundle, error) {
 // Unaged implements chat.Agent.
 func (p *Post) Unaged(id bundle.ID) bool { return p.d.Agent.Unaged(id) }
 
-// Arrival returns a bundle's position in the order of arrival, from which chat tells whether it
-// came before its sender's key became invalid.
+// Arrival returns a bundle's position in the order of arrival. Chat uses the position to tell
+// whether the bundle came before its sender's key became invalid.
 func (p *Post) Arrival(id bundle.ID) uint64 { return p.d.Agent.Arrival(id) }
 
 // Arrivals is [mesh.Shell.Arrivals].
 func (p *Post) Arrivals() (atStart, now uint64, ok bool) { return p.d.Agent.Arrivals() }
 
-// Explain implements chat.Agent.
+// Explain implements chat.Agent. It returns a bundle's delivery state and its known carriers.
 func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	x := p.d.Agent.Explain(id)
 	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: waitReason(x), Peer: x.Peer}
@@ -175,7 +179,7 @@ func waitReason(x mesh.Explanation) chat.Sentence {
 	return chat.Sentence{}
 }
 
-// Contacts implements chat.Agent.
+// Contacts implements chat.Agent. It returns the node's current connectivity.
 func (p *Post) Contacts() chat.Contacts {
 	c := chat.Contacts{}
 	for _, id := range p.d.Agent.Linked() {

@@ -21,10 +21,10 @@ import (
 type Bundles interface {
 	// SubmitRaw queues a bundle for delivery. The bundle is on disk when it returns nil.
 	SubmitRaw(ctx context.Context, b RawBundle) (bundle.ID, error)
-	// Arrived watches a tag (a recipient address) and calls each for every bundle sent to it,
-	// starting with those already stored. A bundle is consumed once each returns nil. Arrived
-	// returns when ctx ends or each fails.
-	Arrived(ctx context.Context, tag identity.Tag, each func(RawArrived) error) error
+	// Arrived watches a tag (a recipient address) and calls handle for every bundle sent to the
+	// tag, starting with those already stored. A bundle is consumed when handle returns nil.
+	// Arrived returns when ctx ends or handle fails.
+	Arrived(ctx context.Context, tag identity.Tag, handle func(RawArrived) error) error
 }
 
 // A RawBundle is a payload with the header fields its sender chooses.

@@ -18,7 +18,7 @@ import (
 
 var _ chat.Helm = (*Post)(nil)
 
-// Steer implements chat.Helm. It changes the transfer schedule of the file with the given root.
+// Steer implements chat.Helm. It changes the transfer schedule of the file with the given root hash.
 func (p *Post) Steer(ctx context.Context, root blob.Root, c steer.Change) error {
 	if c.Radio != nil && p.d.Radios != nil {
 		if err := p.d.Radios.Confirm(root, *c.Radio); err != nil {
@@ -34,7 +34,7 @@ func (p *Post) Steer(ctx context.Context, root blob.Root, c steer.Change) error 
 }
 
 // Coming implements chat.Helm. It returns the progress and forecast of a download from the
-// nodes in from.
+// given nodes.
 func (p *Post) Coming(ctx context.Context, d blob.Descriptor, from []identity.NodeID) chat.Course {
 	t := p.d.Agent.Transfer(d.Root)
 	c := chat.Course{Rule: t.Rule, Left: d.Length - min(t.Coming.Bytes, d.Length), Holding: t.Holding, Liars: t.Liars}
@@ -48,13 +48,13 @@ func (p *Post) Coming(ctx context.Context, d blob.Descriptor, from []identity.No
 }
 
 // Going implements chat.Helm. It returns the progress and forecast of an upload, for the
-// slowest recipient. to lists the nodes of each recipient.
-func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.NodeID) chat.Course {
+// slowest recipient. recipientNodes lists the nodes of each recipient.
+func (p *Post) Going(ctx context.Context, d blob.Descriptor, recipientNodes [][]identity.NodeID) chat.Course {
 	t := p.d.Agent.Transfer(d.Root)
 	c := chat.Course{Rule: t.Rule, Holding: t.Holding}
 	history, allForecast := p.outlook(ctx, t), true
 	var unlinked uint64 // the most bytes that a recipient without a link still lacks
-	for _, nodes := range to {
+	for _, nodes := range recipientNodes {
 		flow := mesh.Flow{Idle: t.Coming.Idle}
 		for _, f := range t.Going {
 			if slices.Contains(nodes, f.Peer) && f.Bytes >= flow.Bytes {
@@ -85,8 +85,9 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 	return c
 }
 
-// A transferOutlook forecasts a file transfer from those of the last day's contacts that its
-// schedule allows it to use.
+// A transferOutlook forecasts a file transfer from the last day's contacts, the periods in
+// which a neighbour was linked. It holds only the contacts that the transfer's schedule (rule)
+// allows.
 type transferOutlook struct {
 	now      time.Time
 	rule     steer.Rule
@@ -115,7 +116,8 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) transferOutlook {
 }
 
 // rate estimates the file throughput of a contact in bytes per second. On a broadcast channel,
-// that is the airtime left by other traffic, minus losses and a quarter for framing and pauses.
+// the estimate starts from the airtime that other traffic leaves free. It subtracts losses, and
+// a quarter for framing and pauses.
 func (o transferOutlook) rate(k status.Contact) uint64 {
 	for _, c := range o.channels {
 		if !c.Packet && k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
@@ -132,14 +134,13 @@ const (
 	stallOnRadio = time.Minute
 )
 
-// stalled reports whether a transfer has made no progress although one of the nodes in ends was
-// in contact.
-func (o transferOutlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
+// stalled reports whether a transfer has made no progress although one of the peers was in contact.
+func (o transferOutlook) stalled(flow mesh.Flow, peers []identity.NodeID) bool {
 	if o.rule.State != steer.Going || !o.rule.Hours.Open(steer.Minute(o.now)) {
 		return false
 	}
 	since := o.now.Add(-flow.Idle)
-	for _, id := range ends {
+	for _, id := range peers {
 		var unused time.Duration
 		for _, k := range o.contacts[id] {
 			end, limit := cmp.Or(k.End, o.now), stallOnRadio
@@ -155,14 +156,14 @@ func (o transferOutlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
 	return false
 }
 
-// forecast estimates when the remaining left bytes will have been transferred. It returns nil
-// unless the transfer is running, or is waiting only for a contact or its scheduled hours.
-func (o transferOutlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *steer.Forecast {
-	if o.rule.State != steer.Going || o.unknown || o.stalled(flow, ends) {
+// forecast estimates when the remaining bytes will have been transferred. It returns nil unless
+// the transfer is running, or is waiting only for a contact or its scheduled hours.
+func (o transferOutlook) forecast(remaining uint64, flow mesh.Flow, peers []identity.NodeID) *steer.Forecast {
+	if o.rule.State != steer.Going || o.unknown || o.stalled(flow, peers) {
 		return nil
 	}
-	c := steer.Case{Left: left + flow.Ahead, Rate: flow.Rate, Hours: o.rule.Hours}
-	for _, id := range ends {
+	c := steer.Case{Left: remaining + flow.Ahead, Rate: flow.Rate, Hours: o.rule.Hours}
+	for _, id := range peers {
 		for _, k := range o.contacts[id] {
 			usual := o.rate(k)
 			carried := max(k.TxBytes, k.RxBytes) / uint64(max(cmp.Or(k.End, o.now).Sub(k.Start)/time.Second, 1))

@@ -38,7 +38,7 @@ type Deps struct {
 }
 
 // barredByPolicy reports whether a policy excludes a user from all channels. Bots are excluded
-// because they receive only what mentions them.
+// because a bot may receive only the messages that mention it.
 func (d Deps) barredByPolicy(user identity.UserID) bool {
 	p := d.Rules.Policy(user)
 	return p.NoAudio != "" || p.Bot != ""
@@ -125,6 +125,8 @@ func (n *Nets) members(ctx context.Context, user identity.UserID, in identity.Co
 	return list, nil
 }
 
+// join adds one of the user's browsers to a group's channel, and returns the browser's handle
+// on the channel.
 func (n *Nets) join(ctx context.Context, user identity.UserID, in identity.Conversation, key []byte) (*ptt.Page, error) {
 	members, err := n.members(ctx, user, in)
 	if err != nil {

@@ -39,15 +39,15 @@ type socket struct {
 	stale chan struct{} // signalled when the group or a policy has changed
 }
 
-// An order is a command from the browser, sent as a JSON text message.
+// An order is a command from the browser, sent as a JSON text message. Type says which command it is.
 type order struct {
 	Type       string          `json:"type"`
-	User       identity.UserID `json:"user"`
-	Key        []byte          `json:"key"`
-	Spurt      ptt.ID          `json:"spurt"`
-	Precedence uint8           `json:"precedence"`
-	Whole      bool            `json:"whole"`
-	Boxes      []ptt.Box       `json:"boxes"`
+	User       identity.UserID `json:"user"`       // listen: the user whom the browser expects to be logged in
+	Key        []byte          `json:"key"`        // listen: the browser's public key
+	Spurt      ptt.ID          `json:"spurt"`      // press, heard: the ID of a transmission
+	Precedence uint8           `json:"precedence"` // press
+	Whole      bool            `json:"whole"`      // release
+	Boxes      []ptt.Box       `json:"boxes"`      // boxes: keys, each encrypted for one listener
 }
 
 func parseOrder(b []byte) (o order, err error) {

@@ -74,5 +74,5 @@ func listensOn(listens []netip.AddrPort, ip netip.Addr) bool {
 	return false
 }
 
-// Cloned reports whether another machine has announced itself as this node since the start.
+// Cloned reports whether another machine has announced itself as this node since this node started.
 func (n *Near) Cloned() bool { return n.cloned.Load() }

@@ -26,15 +26,16 @@ const (
 	unheardRounds = 6
 )
 
-// A circle is the dialer's view of its neighbours at the last call of look, with the subset
-// that it keeps links to. Package overlay chooses that subset so that the mesh stays connected.
+// A circle is a snapshot of the dialer's neighbours, with the subset that the dialer keeps
+// links to. The method look rebuilds it. Package overlay chooses the subset so that the mesh
+// stays connected.
 type circle struct {
-	around       map[identity.NodeID]gossip.Neighbour
-	since        map[identity.NodeID]time.Time       // when each neighbour appeared
-	localSubnets map[identity.NodeID][]overlay.Place // for neighbours on this machine's subnets: which ones
-	remoteSubnet map[identity.NodeID]overlay.Place   // for the others: their presumed subnet
-	ask          []identity.NodeID                   // the neighbours that this node dials
-	needed       map[identity.NodeID]bool            // those in ask, and those expected to dial this node
+	around       map[identity.NodeID]gossip.Neighbour // all neighbours that are not blocked
+	since        map[identity.NodeID]time.Time        // when each neighbour appeared
+	localSubnets map[identity.NodeID][]overlay.Place  // for neighbours on this machine's subnets: which ones
+	remoteSubnet map[identity.NodeID]overlay.Place    // for the others: their presumed subnet
+	ask          []identity.NodeID                    // the neighbours that this node dials
+	needed       map[identity.NodeID]bool             // those that this node dials, and those expected to dial it
 }
 
 // isLocal reports whether a neighbour is on one of this machine's subnets. If no neighbour is,
@@ -115,21 +116,21 @@ func rings(c cla.Class) int {
 }
 
 // isPatchy reports whether a local neighbour is out of direct reach, like a radio behind a
-// hill. The signs are that dials to it have failed for a long time, or that gossip, which
-// probes every member in turn, knows it only through other nodes.
+// hill. There are two signs of that: dials to the neighbour have failed for a long time, or
+// gossip, which probes every member in turn, hears of the neighbour only through other nodes.
 func (d *dialer) isPatchy(c circle, asked map[identity.NodeID]bool) bool {
 	if d.class == cla.Radio && !d.near.sparse() {
 		return true
 	}
 	now := time.Now()
-	turns := unheardRounds * time.Duration(len(c.around)) * gossip.ProfileOf(d.class).ProbeInterval
+	unheardLimit := unheardRounds * time.Duration(len(c.around)) * gossip.ProfileOf(d.class).ProbeInterval
 	for id := range c.around {
 		if !c.isLocal(id) {
 			continue
 		}
 		a, heard := d.peers[id], c.around[id].LastHeard
 		fails := a != nil && asked[id] && d.open[id] == nil && a.fails >= believed && now.Sub(a.failing) >= patchyAfter
-		unheard := now.Sub(c.since[id]) >= turns && now.Sub(heard) >= turns
+		unheard := now.Sub(c.since[id]) >= unheardLimit && now.Sub(heard) >= unheardLimit
 		if (fails || unheard) && d.vouched(id) {
 			return true
 		}
@@ -177,25 +178,25 @@ func (d *dialer) isUnreliable(id identity.NodeID) bool {
 	return d.open[id] == nil && !d.vouched(id)
 }
 
-// locate returns those of the subnets ours that contain one of a neighbour's addresses, and the
-// presumed subnet of its first address.
-func locate(ours []netip.Prefix, addrs []string) (on []overlay.Place, at overlay.Place) {
+// locate returns the subnets in ownSubnets that contain one of a neighbour's addresses, and the
+// presumed subnet of the neighbour's first address.
+func locate(ownSubnets []netip.Prefix, addrs []string) (shared []overlay.Place, presumed overlay.Place) {
 	for _, s := range addrs {
 		a, err := netip.ParseAddrPort(s)
 		if err != nil {
 			continue
 		}
 		ip := a.Addr().Unmap().WithZone("")
-		for _, wire := range ours {
-			if place := placeOf(wire); wire.Contains(ip) && !slices.Contains(on, place) {
-				on = append(on, place)
+		for _, subnet := range ownSubnets {
+			if place := placeOf(subnet); subnet.Contains(ip) && !slices.Contains(shared, place) {
+				shared = append(shared, place)
 			}
 		}
-		if at == 0 {
-			at = placeOf(netip.PrefixFrom(ip, assumedPrefixLen(ip)))
+		if presumed == 0 {
+			presumed = placeOf(netip.PrefixFrom(ip, assumedPrefixLen(ip)))
 		}
 	}
-	return on, at
+	return shared, presumed
 }
 
 // assumedPrefixLen returns the prefix length assumed for a remote subnet.

@@ -55,7 +55,7 @@ type peerLink struct {
 	rx    uint64
 	entry *historyEntry // the current contact; nil while the link is down
 
-	channel string // the interface on whose broadcast channel it is a neighbour, if any
+	channel string // the interface on whose broadcast channel the peer is a neighbour, if any
 }
 
 // A historyEntry is one contact in the history.
@@ -70,8 +70,8 @@ type historyEntry struct {
 // A historyRecord is the stored form of a historyEntry. Times are Unix ms.
 type historyRecord struct {
 	Class string `cbor:"1,keyasint,omitempty"`
-	End   int64  `cbor:"2,keyasint,omitempty"` // 0 while it lasts
-	Seen  int64  `cbor:"3,keyasint"`           // when it was written
+	End   int64  `cbor:"2,keyasint,omitempty"` // 0 while the contact lasts
+	Seen  int64  `cbor:"3,keyasint"`           // when the record was written
 	Tx    uint64 `cbor:"4,keyasint,omitempty"`
 	Rx    uint64 `cbor:"5,keyasint,omitempty"`
 	Times int    `cbor:"6,keyasint"` // number of links during the contact

@@ -16,14 +16,15 @@ type Links interface {
 	cla.Layer
 	Ready() <-chan struct{} // closed once the transport listens
 	Connected(identity.NodeID) bool
-	// FetchRoot asks a known node for its network's root record. Ask does the same for
-	// whichever node is at addr, and also returns that node's ID.
+	// FetchRoot asks a known node for its network's root record, from which all certificates
+	// are verified. Ask does the same for whichever node is at addr, and also returns that
+	// node's ID.
 	FetchRoot(context.Context, identity.NodeID, []string) ([]byte, error)
 	Ask(ctx context.Context, addr string) (id identity.NodeID, root []byte, err error)
 	Recheck()                              // closes links to peers that are no longer admitted
 	Spread()                               // offers peers the network secrets that they lack
 	Refused() crowd.Report                 // reports on rejected inbound connections
-	TurnedAway() (crowded, refused uint64) // counts them: over the limit, and not admitted
+	TurnedAway() (crowded, refused uint64) // counts rejected connections: over the limit, and not admitted
 }
 
 // A Layer is a transport with the speed class of its medium.

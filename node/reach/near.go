@@ -37,13 +37,13 @@ type Gossip interface {
 // the one that replaces it.
 type Near struct {
 	now    func() time.Time
-	news   chan struct{}          // 1 deep
+	news   chan struct{}          // holds at most one signal; see News
 	radios *radio.Radios          // set by Measure
 	silent func(link string) bool // reports whether an interface is under radio silence
 	cloned atomic.Bool            // another machine has announced this node's ID
 
-	// The keys have their own lock because they are read under the locks of interfaces, which
-	// gossip takes while mu may be held.
+	// The gossip keys have their own lock to avoid a deadlock. They are read while a network
+	// interface's lock is held, and gossip takes those locks while mu may be held.
 	keysMu sync.Mutex
 	keys   [][]byte
 
@@ -164,8 +164,8 @@ func (n *Near) Members() []gossip.Neighbour {
 	return all
 }
 
-// memberCount returns the number of gossip members. It and member are called for every
-// announcement heard, so they avoid building the member list.
+// memberCount returns the number of gossip members. This method and the method member are
+// called for every announcement heard, so they avoid building the member list.
 func (n *Near) memberCount() int {
 	if g := n.currentGossip(); g != nil {
 		return g.Around()

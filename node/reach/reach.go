@@ -73,9 +73,9 @@ type Deps struct {
 	Log      *slog.Logger
 }
 
-// Keys are the gossip keys derived from the network secrets. Now has the currently valid ones,
-// newest first, and All has those of every stored secret. A node with only an old key is still
-// discovered, and is told where to get the newer secret.
+// Keys are the gossip keys derived from the network secrets. The field Now has the currently
+// valid keys, newest first, and the field All has the keys of every stored secret. A node with
+// only an old key is still discovered, and is told where to get the newer secret.
 type Keys struct{ Now, All [][]byte }
 
 func (d Deps) finder(b *book, p gossip.Profile) (Finder, error) {
@@ -91,9 +91,9 @@ func (d Deps) finder(b *book, p gossip.Profile) (Finder, error) {
 
 func (d Deps) seeds() []string { return slices.Concat(d.Settings.Seeds(), d.Seeds) }
 
-// asker returns the Asker that probes the seed addresses while alone reports true.
-func (d Deps) asker(p gossip.Profile, alone func() bool) Asker {
-	return Asker{Network: d.Network, Seeds: d.seeds(), Pause: p.RejoinInterval, Ask: d.Layers.ask, Alone: alone, Near: d.Near, Log: d.Log}
+// asker returns the Asker that probes the seed addresses while isAlone reports true.
+func (d Deps) asker(p gossip.Profile, isAlone func() bool) Asker {
+	return Asker{Network: d.Network, Seeds: d.seeds(), Pause: p.RejoinInterval, Ask: d.Layers.ask, Alone: isAlone, Near: d.Near, Log: d.Log}
 }
 
 // meshPort returns the port of the first mesh listener, which gossip advertises.
@@ -180,8 +180,8 @@ func (r *Reach) Run(ctx context.Context) error {
 // Ready returns channels that are closed when all sockets are open.
 func (r *Reach) Ready() []<-chan struct{} { return append(r.d.Layers.Ready(), r.gossip.Ready()) }
 
-// Serve hands a link to the mesh, records its contact and traffic, and returns when it ends.
-// The link need not come from a Layer; that to a USB drive does not.
+// Serve hands a link to the mesh, records its contact and traffic, and returns when the link
+// ends. The link need not come from a Layer. For example, the link to a USB drive does not.
 func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 	info := l.Info()
 	if liveOnly(info) {
@@ -207,6 +207,7 @@ func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 	r.m.Serve(ctx, l)
 }
 
+// serveLive serves a link that carries only calls.
 func (r *Reach) serveLive(ctx context.Context, l cla.Link) {
 	if r.m.Broadcast == nil {
 		return
@@ -231,7 +232,7 @@ func (r *Reach) Call() {
 	r.live.wake()
 }
 
-// FailingDials lists the neighbours that are heard and cannot be dialled.
+// FailingDials lists the neighbours that this node hears but cannot dial.
 func (r *Reach) FailingDials() []identity.NodeID { return r.dialer.failing() }
 
 // News triggers dialling of unlinked neighbours, because there is new data to send.
@@ -297,8 +298,8 @@ func (r *Reach) Refused() []crowd.Report {
 	return out
 }
 
-// TurnedAway counts inbound connections that were rejected: crowded at the connection limit,
-// and refused by the admission check.
+// TurnedAway returns two counts of rejected inbound connections: those over the connection
+// limit (crowded), and those that failed the admission check (refused).
 func (r *Reach) TurnedAway() (crowded, refused uint64) {
 	for _, l := range r.d.Layers {
 		c, n := l.TurnedAway()

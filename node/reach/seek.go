@@ -14,8 +14,8 @@ import (
 )
 
 // A Seeker finds the first neighbour of a node that has joined a network but not yet met any of
-// its nodes, in order to fetch the network's root record. Without that record the node cannot
-// verify peers, so it serves no links.
+// its nodes, in order to fetch the network's root record. Certificates are verified against
+// that record. Without it the node cannot verify peers, so the node serves no links.
 type Seeker struct {
 	d       Deps
 	gossip  Finder
@@ -42,7 +42,7 @@ func seekingProfile(p gossip.Profile) gossip.Profile {
 	return p
 }
 
-// Run looks until ctx ends or a part fails.
+// Run looks for neighbours until ctx ends or a component fails.
 func (s *Seeker) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.d.Layers.Run(ctx, func(context.Context, cla.Link) {}) })

@@ -11,27 +11,27 @@ import (
 )
 
 const (
-	wantTime        = 5 * time.Minute  // how long a link is kept after the last call of want
+	wantTime        = 5 * time.Minute  // how long a link is kept after it was last requested
 	maxWanted       = 16               // wanted peers; the least recently wanted is evicted
 	spareTime       = 10 * time.Second // how long a link must be unneeded before it is closed
 	idleBytes       = 4 << 10          // a link that carries more between two checks is in use
-	briefLink       = 8 * time.Second  // a shorter link counts as broken; less than spareTime, so closing a spare one does not
-	unseenRetryTime = time.Hour        // how long a formerly linked peer that gossip does not see is redialled
+	briefLink       = 8 * time.Second  // a link that ends sooner counts as broken; below spareTime, so a link closed as unneeded never does
+	unseenRetryTime = time.Hour        // how long to keep redialling a formerly linked peer that is not a gossip member
 	maxBriefLinks   = 3                // brief links in a row, after which the neighbour counts as unreliable
 )
 
 // A standing is the dialer's record of an open link.
 type standing struct {
 	link     cla.Link
-	since    time.Time
+	since    time.Time // when the link opened
 	spare    time.Time // when it became unneeded; zero while it is needed
 	carried  uint64    // bytes sent and received at the last check
 	thin     bool      // its interface was slow when the link began
-	trusted  time.Time // when that classification was last not in doubt
+	trusted  time.Time // when the value of thin was last known to be right
 	measured uint64    // bytes already reported to the interface's rate measurement
 }
 
-// opened registers an open link. The caller calls ended when the link ends.
+// opened registers an open link. The caller calls the returned function when the link ends.
 func (d *dialer) opened(l cla.Link) (ended func()) {
 	s := &standing{link: l, since: time.Now(), thin: d.near.pathTo(l.Info().Addr).Mode.Thin()}
 	d.mu.Lock()
@@ -54,7 +54,7 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 		if time.Since(s.since) >= briefLink {
 			a.brief = 0
 		}
-		if s.thin && !l.Info().Dialled && d.near.pathTo(l.Info().Addr).Mode.Thin() && !a.cut { // or each end would reopen the idle link that the other closed
+		if s.thin && !l.Info().Dialled && d.near.pathTo(l.Info().Addr).Mode.Thin() && !a.cut { // delay the redial, or each end would reopen the idle link that the other closed
 			a.next = later(a.next, s.since.Add(d.idle(cla.Radio)))
 		}
 		a.cut = false
@@ -64,18 +64,19 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 	}
 }
 
-// review closes the links for which fits is false, and cancels dials whose addresses all fail open.
-func (d *dialer) review(fits func(*standing) bool, open func(addr string) bool) {
+// review closes the links for which keepLink is false. It also cancels each dial for which
+// pathOpen is false for all addresses.
+func (d *dialer) review(keepLink func(*standing) bool, pathOpen func(addr string) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, s := range d.open {
-		if !fits(s) {
+		if !keepLink(s) {
 			_ = s.link.Close()
 			d.attempt(id).next, d.told = time.Time{}, true
 		}
 	}
 	for _, a := range d.peers {
-		if a.busy && len(a.addrs) > 0 && !slices.ContainsFunc(a.addrs, open) {
+		if a.busy && len(a.addrs) > 0 && !slices.ContainsFunc(a.addrs, pathOpen) {
 			a.stop()
 		}
 	}
@@ -147,8 +148,8 @@ func (d *dialer) publish() {
 	}
 }
 
-// expects reports whether this node needs a link with peer. It is true for all peers while none
-// is needed. It takes no lock.
+// expects reports whether this node needs a link with peer. While the node needs no particular
+// link, the result is true for all peers. The method takes no lock.
 func (d *dialer) expects(peer identity.NodeID) bool {
 	all := d.expected.Load()
 	return all == nil || len(*all) == 0 || (*all)[peer]
@@ -189,10 +190,12 @@ func (d *dialer) chosenAreLinked() bool {
 	return true
 }
 
-// isRedundant reports whether a link can be closed without splitting the mesh. A link that
-// the peer dialled is kept, because the peer may still need it. So is one to a peer without
-// FeatureFewLinks, which would redial at once. A peer that gossip does not see may be the only
-// route to others, and so may one on a remote subnet where no chosen neighbour is linked.
+// isRedundant reports whether a link can be closed without splitting the mesh. These links are kept:
+//   - a link that the peer dialled, because the peer may still need it;
+//   - a link to a peer without FeatureFewLinks, which would redial at once;
+//   - a link to a peer that gossip does not see, or to a peer on a remote subnet where no
+//     chosen neighbour is linked, because it may be the only route to other nodes.
+//
 // The caller holds d.mu.
 func (d *dialer) isRedundant(id identity.NodeID, s *standing) bool {
 	info := s.link.Info()

@@ -21,7 +21,7 @@ type countedLink struct {
 	count func() (tx, rx uint64)
 }
 
-// count includes a link in the totals. The caller calls done when the link ends.
+// count includes a link in the totals. The caller calls the returned function when the link ends.
 func (t *traffic) count(class cla.Class, count func() (tx, rx uint64)) (done func()) {
 	c := &countedLink{class: min(class, cla.LAN), count: count}
 	t.mu.Lock()

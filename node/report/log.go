@@ -52,8 +52,8 @@ func (l *Log) open() error {
 	return nil
 }
 
-// Write appends one or more whole lines. It never fails, so that a full disk does not also stop
-// the output to standard error, which is written after it.
+// Write appends one or more whole lines. It never fails. The node writes each line to standard
+// error after this log, and a full disk must not stop that output too.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

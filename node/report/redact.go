@@ -121,12 +121,13 @@ func isWordChar(c rune) bool {
 	return c != utf8.RuneError && (unicode.IsLetter(c) || unicode.IsDigit(c))
 }
 
-// replaceMatches replaces each match of pattern with the result of with, unless that returns false.
-func replaceMatches(text []byte, pattern *regexp.Regexp, with func(m []int) (string, bool)) []byte {
+// replaceMatches replaces each match of pattern with the result of replace, unless that returns
+// false.
+func replaceMatches(text []byte, pattern *regexp.Regexp, replace func(m []int) (string, bool)) []byte {
 	var out bytes.Buffer
 	at := 0
 	for _, m := range pattern.FindAllSubmatchIndex(text, -1) {
-		if in, ok := with(m); ok {
+		if in, ok := replace(m); ok {
 			out.Write(text[at:m[0]])
 			out.WriteString(in)
 			at = m[1]
@@ -164,7 +165,7 @@ func (r *Redactor) redactPaths(text []byte) []byte {
 }
 
 // replaceGroups is like replaceMatches, but replaces each capture group.
-func replaceGroups(text []byte, pattern *regexp.Regexp, with func(string) (string, bool)) []byte {
+func replaceGroups(text []byte, pattern *regexp.Regexp, replace func(string) (string, bool)) []byte {
 	return replaceMatches(text, pattern, func(m []int) (string, bool) {
 		var out strings.Builder
 		at, changed := m[0], false
@@ -172,7 +173,7 @@ func replaceGroups(text []byte, pattern *regexp.Regexp, with func(string) (strin
 			if m[i] < 0 {
 				continue
 			}
-			if in, ok := with(string(text[m[i]:m[i+1]])); ok {
+			if in, ok := replace(string(text[m[i]:m[i+1]])); ok {
 				out.Write(text[at:m[i]])
 				out.WriteString(in)
 				at, changed = m[i+1], true
@@ -233,7 +234,8 @@ func (r *Redactor) redactAddresses(text []byte) []byte {
 }
 
 // redactColonRun replaces the MAC or IPv6 address in a match of colonRun. At either end, the
-// match may include a colon of the sentence, a port, or a word of hex letters.
+// match may include more than the address: a colon that is punctuation, a port, or a word that
+// consists of the letters a to f.
 func (r *Redactor) redactColonRun(run string) (string, bool) {
 	address, _, _ := strings.Cut(run, "%")
 	if macAddress.MatchString(address) {

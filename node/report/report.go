@@ -28,16 +28,16 @@ type Part struct {
 	Data []byte
 }
 
-// partMax bounds a part, in bytes; of a longer one the end is kept, where the
-// newest lines are.
+// partMax is the size limit of a part, in bytes. A longer part loses its beginning, because the
+// newest lines are at the end.
 const partMax = 2 << 20
 
-// Write writes parts to w as a ZIP file. Every entry is dated when, so that the same parts give
-// the same bytes.
-func Write(w io.Writer, when time.Time, parts []Part) error {
+// Write writes parts to w as a ZIP file. Every entry is dated with modTime, so that the same
+// parts give the same bytes.
+func Write(w io.Writer, modTime time.Time, parts []Part) error {
 	z := zip.NewWriter(w)
 	for _, p := range parts {
-		f, err := z.CreateHeader(&zip.FileHeader{Name: p.Name, Method: zip.Deflate, Modified: when.UTC()})
+		f, err := z.CreateHeader(&zip.FileHeader{Name: p.Name, Method: zip.Deflate, Modified: modTime.UTC()})
 		if err != nil {
 			return fmt.Errorf("report: write: %w", err)
 		}

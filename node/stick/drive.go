@@ -52,8 +52,8 @@ func locate(mounts, fstab, dir, dataDir string) Location {
 	mountOf := func(path string) string {
 		longest := "/"
 		for _, m := range mountsBelow(mounts, "/") {
-			if within(path, m.at) && len(m.at) > len(longest) {
-				longest = m.at
+			if within(path, m.path) && len(m.path) > len(longest) {
+				longest = m.path
 			}
 		}
 		return longest

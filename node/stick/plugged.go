@@ -12,9 +12,9 @@ import (
 
 const mountPollInterval = 500 * time.Millisecond
 
-// A mount is a mounted file system. id is the kernel's mount ID and device number, and at is
+// A mount is a mounted file system. id is the kernel's mount ID and device number, and path is
 // the mount point.
-type mount struct{ id, at string }
+type mount struct{ id, path string }
 
 // mountsBelow returns the mounts at or below folder. table is the content of
 // /proc/self/mountinfo; see proc(5).
@@ -64,7 +64,7 @@ func Watch(ctx context.Context, folder string, plugged func(at string) (done boo
 		}
 		now := map[mount]bool{}
 		for _, m := range mountsBelow(string(table), folder) {
-			now[m] = done[m] || ctx.Err() != nil || plugged(m.at)
+			now[m] = done[m] || ctx.Err() != nil || plugged(m.path)
 		}
 		select {
 		case <-tick.C:

@@ -42,7 +42,8 @@ func measureRoom(m *carry.Medium, disk space.Budget) (r Room, err error) {
 	})
 }
 
-// usable returns the space for bundles and files together: everything that unrelated files leave.
+// usable returns the space for bundles and files together: the free space plus the space that
+// this network's store already uses.
 func (r Room) usable() int64 {
 	if r.Size == 0 {
 		return 1 << 40 // unknown size: write until it fails
@@ -53,8 +54,8 @@ func (r Room) usable() int64 {
 // ForFiles returns the most bytes that files may use. The rest, at most 64 MiB, is left for messages.
 func (r Room) ForFiles() int64 { return r.usable() - min(r.usable()/16, 64<<20) }
 
-// limits returns the storage limits of the drive's agent. There is no reserve, because a drive
-// creates no messages of its own.
+// limits returns the storage limits of the mesh agent that runs on the drive's store. No space
+// is reserved for the agent's own messages, because a drive creates none.
 func (r Room) limits() mesh.Limits {
 	return mesh.Limits{Bytes: r.usable(), BlobBytes: r.ForFiles(), Reserve: -1, Known: MaxBundles}
 }

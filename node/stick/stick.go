@@ -24,7 +24,7 @@ import (
 
 // Progress is the state of a running sync with a USB drive.
 type Progress struct {
-	Took, Gave           uint64 // bundles and purge records, to the drive and from it
+	Took, Gave           uint64 // bundles (messages) and purge records (deletions), to the drive and from it
 	BytesTaken, BytesOut uint64 // bytes on the link, to the drive and from it
 	InSync               bool   // neither side is known to lack anything
 }
@@ -34,7 +34,7 @@ type Result struct {
 	Progress
 	Held     int   // bundles on the drive now
 	Bytes    int64 // size of those bundles and of file chunks
-	Complete bool  // everything that could be transferred was
+	Complete bool  // everything that could be transferred has been transferred
 	Full     bool  // something did not fit on the drive
 	Lack     Lack  // why it did not fit
 	Room     Room  // the drive's space at the end
@@ -51,15 +51,15 @@ const (
 )
 
 // Contact runs the mesh agent of drive m on conn, whose other end is the node, until neither
-// side has anything more to send. in holds any bytes already read from conn. progress may be
-// nil.
-func Contact(ctx context.Context, m *carry.Medium, t CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
-	return ContactWithin(ctx, space.Budget{}, m, t, conn, in, log, progress)
+// side has anything more to send. buffered holds any bytes already read from conn. progress may
+// be nil.
+func Contact(ctx context.Context, m *carry.Medium, t CarryTerms, conn pipe.Conn, buffered io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
+	return ContactWithin(ctx, space.Budget{}, m, t, conn, buffered, log, progress)
 }
 
 // ContactWithin is like Contact but stays within a disk budget. It is for a directory that may
 // be on the node's own disk.
-func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
+func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t CarryTerms, conn pipe.Conn, buffered io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
 	m.KeepSpare()
 	room, err := measureRoom(m, disk)
 	if err != nil {
@@ -83,7 +83,7 @@ func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t Ca
 	over := make(chan struct{})
 	g.Go(func() error {
 		defer close(over)
-		return agent.AddLink(ctx, pipe.New(conn, in, t.Node, cla.Info{Class: cla.LAN, Addr: "node", Dialled: true, Version: 1}))
+		return agent.AddLink(ctx, pipe.New(conn, buffered, t.Node, cla.Info{Class: cla.LAN, Addr: "node", Dialled: true, Version: 1}))
 	})
 	g.Go(func() error {
 		defer done()

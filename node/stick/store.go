@@ -29,7 +29,7 @@ func (s mediumStore) CommitEach(ctx context.Context, txns [][]mesh.Op) []error {
 	}
 	errs := make([]error, len(txns))
 	if err := s.m.Commit(ctx, out); err != nil {
-		for i, txn := range out { // retry singly, so that one that does not fit does not fail the others
+		for i, txn := range out { // retry singly, so that a transaction that does not fit does not fail the others
 			errs[i] = carryError(s.m.Commit(ctx, [][]carry.Op{txn}))
 		}
 	}
@@ -185,8 +185,9 @@ func (s mediumStore) DropBlob(_ context.Context, root blob.Root) error {
 	return carryError(s.m.DropBlob(root))
 }
 
-// readError translates the failure to read a file chunk (leaf) or proof. The agent reads only
-// those that the drive claimed to have, so a missing one is damaged.
+// readError translates the failure to read a file chunk (leaf) or its hash proof. The agent
+// reads only the chunks and proofs that the drive claimed to have, so a missing one counts as
+// damaged.
 func readError(err error) error {
 	if errors.Is(err, carry.ErrNotFound) {
 		return fmt.Errorf("%w: %w", mesh.ErrDamaged, carryError(err))

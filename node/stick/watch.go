@@ -64,14 +64,14 @@ func (s *countingStore) giving() (some, unfinished bool) {
 // An idleDetector decides when a sync has been quiet for long enough to end.
 type idleDetector struct {
 	moved, bundles time.Time // time of the last activity of any kind, and of the last bundle
-	last           Progress  // as of moved
+	last           Progress  // the progress at the last activity
 }
 
 // A syncSample is the state of a sync at one poll.
 type syncSample struct {
 	Progress
 	mesh.LeafWork
-	wrote, gave, giving bool // see countingStore
+	wrote, gave, giving bool // leaves were written to the drive; were sent to the node; a file is only partly sent
 }
 
 // observe takes a sample. It reports whether there was progress, and whether the sync is over.

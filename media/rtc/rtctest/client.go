@@ -148,14 +148,14 @@ func (c *Client) Send(frame []byte) error {
 	return c.track.WriteRTP(&rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: c.seq, Timestamp: c.stamp}, Payload: frame})
 }
 
-// Talk sends a frame from next every 20 ms, until ctx ends or sending fails.
-func (c *Client) Talk(ctx context.Context, next func() []byte) {
+// Talk calls nextFrame every 20 ms and sends the result, until ctx ends or sending fails.
+func (c *Client) Talk(ctx context.Context, nextFrame func() []byte) {
 	tick := time.NewTicker(frameTime)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			if c.Send(next()) != nil {
+			if c.Send(nextFrame()) != nil {
 				return
 			}
 		case <-ctx.Done():

@@ -14,7 +14,7 @@ const (
 	unit      = 64 // acknowledgements count received bytes in this unit
 
 	congestedDelay = 200 * time.Millisecond // queueing delay beyond the budget's model that signals congestion
-	thin           = 32_000                 // bit/s below which a probe is a noticeable load
+	thin           = 32_000                 // bit/s below which a probe (a rate measurement) is a noticeable load
 	fat            = 10_000_000             // bit/s from which file transfers need not yield to frames
 )
 
@@ -73,20 +73,21 @@ func (b *budget) charge(now Time, bytes int) {
 	b.busyVideo = min(max(b.busyVideo, now)+takes(bytes, b.video), now+time.Second)
 }
 
-// adapt adjusts the video rate after an acknowledgement, and reports whether the link is congested.
-// The queue argument is the delay that the model does not explain, sent is the total of bytes sent
-// up to the acknowledged packet, and units is the neighbour's received count. Moderate loss is
-// normal on a radio and does not count as congestion.
-func (b *budget) adapt(now, queue Time, sent uint64, units uint16) bool {
-	span, offered := now-b.last.at, int64(sent-b.last.sent)
+// adapt adjusts the video rate after an acknowledgement, and reports whether the link is
+// congested. queueDelay is the delay that the model does not explain, totalSent is the number
+// of bytes sent up to the acknowledged packet, and units is the neighbour's count of received
+// bytes, in multiples of unit. Moderate loss is normal on a radio and does not count as
+// congestion.
+func (b *budget) adapt(now, queueDelay Time, totalSent uint64, units uint16) bool {
+	span, offered := now-b.last.at, int64(totalSent-b.last.sent)
 	if span < 100*time.Millisecond {
 		return false
 	}
 	arrived := int64(units-b.last.units) * unit
 	b.last.at = now
-	b.last.sent = sent
+	b.last.sent = totalSent
 	b.last.units = units
-	if queue < congestedDelay && (offered < 8000 || offered > 1<<21 || arrived > offered*2/3) {
+	if queueDelay < congestedDelay && (offered < 8000 || offered > 1<<21 || arrived > offered*2/3) {
 		b.strained, b.video = 0, min(b.video+b.video/8, b.maxVideoRate())
 		return false
 	}
@@ -94,7 +95,7 @@ func (b *budget) adapt(now, queue Time, sent uint64, units uint16) bool {
 	if b.strained < 2 {
 		return false
 	}
-	if now >= b.cutAt+queue {
+	if now >= b.cutAt+queueDelay {
 		b.cutAt = now
 		b.video = max(int(min(int64(b.video), arrived*8*1000/span.Milliseconds())*4/5), b.maxVideoRate()/64, leastRate/2)
 	}
@@ -113,8 +114,8 @@ type Claim struct {
 	Protect Time
 }
 
-// queueAfter is how long the queue would be with a frame of the given size, and
-// with a probe and an acknowledgement, which may follow whatever the queue holds.
+// queueAfter returns how long the queue would be after a frame of the given size. It also
+// counts a probe and an acknowledgement, because these are sent however long the queue is.
 func (h *Hop) queueAfter(now Time, frameBytes int) Time {
 	const packets = 4 // a probe has two
 	bytes := frameBytes + h.probeSize() + packets*overhead[h.path]

@@ -24,7 +24,8 @@ type Time = time.Duration
 // Never is the due time returned when nothing is scheduled.
 const Never Time = math.MaxInt64
 
-// The kinds of items in a packet. A kind of FirstLabel or above is the label of a frame.
+// The kinds of items in a packet. A value of FirstLabel or above marks a frame instead. That
+// value is the frame's label, the number of its stream on this link.
 const (
 	itemProbe = iota
 	itemPing
@@ -85,11 +86,11 @@ type Hop struct {
 	linkUsedAt Time          // when a packet last crossed the mesh link
 	holding    bool          // send keepalives; see Hold
 
-	watch  watch
-	budget budget
-	probe  probe
-	out    outbox
-	in     inbox
+	watch  watch  // round-trip time and liveness
+	budget budget // model of the transmit queue
+	probe  probe  // rate measurement
+	out    outbox // reliable messages to send
+	in     inbox  // reliable messages being received
 
 	buf, sealed []byte // reused buffers for a packet's items and its encoded form
 }
@@ -142,8 +143,8 @@ func (h *Hop) sendHello(now Time) bool {
 	return !h.helloOwed
 }
 
-// sendKeepalive sends HOLD if a held link has been idle for too long. It returns when it is due
-// again.
+// sendKeepalive sends a HOLD item if keepalives are on and the link has been idle for too long.
+// It returns the time of its next call.
 func (h *Hop) sendKeepalive(now Time) Time {
 	if !h.holding {
 		return Never
@@ -233,14 +234,14 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	}
 }
 
-// readItem processes one item. The argument since is the time since the previous packet on this
+// readItem processes one item. sincePrevious is the time since the previous packet on this
 // path, or negative if that packet is missing.
-func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, since Time) {
+func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, sincePrevious Time) {
 	o := &h.owed[by]
 	switch kind {
 	case itemProbe:
 		o.probe = byte(r.Fixed(1))
-		o.gap = since
+		o.gap = sincePrevious
 		o.probed = true
 		r.Rest = nil
 		o.dueBy(now)
@@ -284,8 +285,9 @@ func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, since
 			}
 			o.dueBy(now + ackDelay)
 			h.watch.quiet = now + quietAfter
-			// A viewer requests no more video than the measured rate allows, and may never send. So
-			// a receiver probes too, or a low measurement would never be corrected.
+			// A viewer requests no more video than the measured rate allows, and may never send
+			// frames itself. So the receiving end measures too. Otherwise a measurement that
+			// was too low would never be corrected.
 			if b := &h.budget; b.rate >= thin && b.rate < b.assumed {
 				h.probe.repeatAfter(now, probeEvery)
 			}

@@ -61,21 +61,21 @@ func (h *Hop) Backlog() (Time, int) {
 	return takes(len(h.out.queue), h.budget.rate/2), len(h.out.queue)
 }
 
-// got processes a GOT item: all chunks before next have arrived, and so has chunk next+1+n for each
-// bit n set in later.
-func (o *outbox) got(next uint16, later uint64) {
-	done := int(next - o.first)
+// got processes a GOT item, which acknowledges chunks. All chunks before firstMissing have
+// arrived, and so has chunk firstMissing+1+n for each bit n that is set in laterBits.
+func (o *outbox) got(firstMissing uint16, laterBits uint64) {
+	done := int(firstMissing - o.first)
 	if done > len(o.flying) {
 		return
 	}
-	o.flying, o.first = slices.Delete(o.flying, 0, done), next
+	o.flying, o.first = slices.Delete(o.flying, 0, done), firstMissing
 	for i := 1; i < len(o.flying); i++ {
-		o.flying[i].arrived = o.flying[i].arrived || later>>(i-1)&1 != 0
+		o.flying[i].arrived = o.flying[i].arrived || laterBits>>(i-1)&1 != 0
 	}
 }
 
-// sendChunks sends new and lost chunks, using at most half of the link so that the rest remains for
-// voice. It returns when it is due again.
+// sendChunks sends new and lost chunks, using at most half of the link so that the rest remains
+// for voice. It returns the time of its next call.
 func (h *Hop) sendChunks(now Time) Time {
 	const burst = 100 * time.Millisecond
 	o, next := &h.out, Never

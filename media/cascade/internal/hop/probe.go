@@ -11,18 +11,18 @@ const (
 	fatProbe   = 1200                    // bytes of padding on links where thinProbe passes too quickly to measure
 	probeTries = 8                       // attempts per measurement
 	laneTries  = 2                       // attempts on the lane before the mesh link is measured instead
-	guessAfter = 2500 * time.Millisecond // without a measurement, the profile's rate is used after this time
-	guessThin  = 8 * time.Second         // the same on a radio, where that rate may wrongly promise voice
+	guessAfter = 2500 * time.Millisecond // without a measurement, the link's configured rate is used after this time
+	guessThin  = 8 * time.Second         // the same on a radio, whose configured rate may be far too high for voice
 	probeEvery = 20 * time.Second        // interval between measurements while frames flow
 	tooQuick   = 2 * time.Millisecond    // shorter gaps cannot be measured reliably
 )
 
-// A probe measures the link's rate from the time that padding takes to cross it. On the lane it
-// uses a packet pair: the padded packet immediately follows a small one, and the neighbour reports
-// the gap between them. The mesh link may coalesce such a pair, so there the two are sent in turn
-// and their round-trip times are compared.
+// A probe measures the link's rate from the time that padding takes to cross it. On the lane
+// (the datagram channel) it uses a packet pair: the padded packet immediately follows a small
+// one, and the neighbour reports the gap between them. The mesh link may coalesce such a pair,
+// so there the two are sent in turn and their round-trip times are compared.
 type probe struct {
-	guessAt  Time // when the profile's rate is used if nothing is measured; 0 before begin
+	guessAt  Time // when the configured rate is used if nothing is measured; 0 before the first attempt
 	measured bool
 	last     Time // when the last measurement ended
 
@@ -111,7 +111,8 @@ func (h *Hop) tryProbe(now Time) {
 	p.due = h.budget.busy + wait
 }
 
-// handleProbeAnswer processes a GAP item. It ends the measurement or makes the next attempt due.
+// handleProbeAnswer processes a GAP item, the neighbour's answer to a probe. It ends the
+// measurement or makes the next attempt due.
 func (h *Hop) handleProbeAnswer(now Time, by path, id byte, gap Time) {
 	p, bytes := &h.probe, h.probe.size+2+overhead[byLane]
 	if p.due == 0 || id != p.id {

@@ -28,14 +28,15 @@ const (
 	Up                  // answering
 )
 
-// A pendingAck holds the acknowledgement to be sent on one path.
+// A pendingAck holds the acknowledgement to be sent on one path: the mesh link, or the lane
+// (datagrams).
 type pendingAck struct {
 	number uint64 // number of the last packet received
 	at     Time   // when that packet arrived
 	due    Time   // deadline for sending; 0 if nothing is pending
 	frames int    // frames received since the last acknowledgement
-	got    bool   // include a GOT item
-	probed bool   // include a GAP item
+	got    bool   // include a GOT item, which acknowledges message chunks
+	probed bool   // include a GAP item, which answers a rate probe
 	probe  byte   // ID of the probe to answer
 	gap    Time   // time between the probe and the packet before it; negative if that one is missing
 }
@@ -89,7 +90,7 @@ func (h *Hop) sendAck(now Time, by path) Time {
 type sentPacket struct {
 	number  uint64
 	at      Time
-	leaves  Time   // when the packet leaves the queue, according to the budget
+	leaves  Time   // when the packet leaves the transmit queue, by estimate
 	bytes   uint64 // total bytes sent, including this packet
 	awaited bool   // the neighbour must acknowledge it
 }
@@ -166,9 +167,9 @@ func (w *watch) timeout() Time {
 	return w.smooth + max(2*w.spread, 40*time.Millisecond)
 }
 
-// handleAck processes an ACK item, which the neighbour delayed by held. It selects the path and
-// updates the round-trip time and the video rate.
-func (h *Hop) handleAck(now Time, by path, number uint64, held Time, units uint16) {
+// handleAck processes an ACK item. ackDelayed is how long the neighbour waited before sending
+// it. The method selects the path and updates the round-trip time and the video rate.
+func (h *Hop) handleAck(now Time, by path, number uint64, ackDelayed Time, units uint16) {
 	w := &h.watch
 	if by == byLane && h.laneReady() {
 		h.path = byLane
@@ -181,7 +182,7 @@ func (h *Hop) handleAck(now Time, by path, number uint64, held Time, units uint1
 	if !ok {
 		return
 	}
-	took := max(now-p.at-held, time.Microsecond)
+	took := max(now-p.at-ackDelayed, time.Microsecond)
 	w.sample(now, took)
 	if h.budget.adapt(now, took-w.base()-(p.leaves-p.at), p.bytes, units) {
 		h.probe.repeatAfter(now, 3*time.Second)
@@ -221,7 +222,7 @@ func (h *Hop) Check(now Time) {
 	}
 }
 
-// checkLiveness pings while an acknowledgement is overdue, and returns when it is due again.
+// checkLiveness pings while an acknowledgement is overdue, and returns the time of its next call.
 func (h *Hop) checkLiveness(now Time) Time {
 	w := &h.watch
 	if w.quiet != 0 && now >= w.quiet { // the speaker has stopped, or is cut off
@@ -252,13 +253,13 @@ func (h *Hop) checkLiveness(now Time) Time {
 	return w.pingAt
 }
 
-// pingOverdue pings a neighbour whose acknowledgement is overdue. The interval grows with silent,
-// the time since the neighbour became Silent, which is negative before then.
-func (h *Hop) pingOverdue(now, silent Time) {
+// pingOverdue pings a neighbour whose acknowledgement is overdue. The interval grows with
+// silentFor, the time since the neighbour became Silent. Before then silentFor is negative.
+func (h *Hop) pingOverdue(now, silentFor Time) {
 	w := &h.watch
 	pause := h.pingPause()
-	if silent >= 0 {
-		pause = min(max(silent/8, 4*pause), 5*time.Second)
+	if silentFor >= 0 {
+		pause = min(max(silentFor/8, 4*pause), 5*time.Second)
 	}
 	if h.path == byLink {
 		pause = max(pause, now-w.overdue, time.Second) // the link does its own retransmission
