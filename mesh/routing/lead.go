@@ -19,14 +19,14 @@ const (
 	company Lead = 77
 )
 
-// Better reports whether lead l exceeds than by enough to justify sending a copy to l's node.
-func (l Lead) Better(than Lead) bool { return int(l) >= int(than)+int(gain) }
+// Better reports whether l exceeds the other lead by enough to justify sending a copy to l's node.
+func (l Lead) Better(other Lead) bool { return int(l) >= int(other)+int(gain) }
 
 // Together tracks the Lead of two nodes, as an exponentially weighted moving average of whether
 // they are linked.
 type Together struct {
-	share  uint32 // the average at the time at, in units of 2^-24
-	at     uint32 // the last change, in seconds of node time
+	share  uint32 // the average at the last change, in units of 2^-24
+	at     uint32 // time of the last change, in seconds of node time
 	linked bool
 }
 
@@ -37,14 +37,15 @@ func (t *Together) Turn(now uint32, linked bool) {
 	t.linked = linked
 }
 
-// Lead returns the lead at the time now.
+// Lead returns the lead at the given time, in seconds of node time.
 func (t Together) Lead(now uint32) Lead { return Lead(min(t.shareAt(now)>>16, 255)) }
 
+// shareAt returns the moving average at the given time, in units of 2^-24.
 func (t Together) shareAt(now uint32) uint32 {
-	left := fade(max(now, t.at) - t.at)
-	share := uint32(uint64(t.share) * uint64(left) >> 24)
+	remaining := fade(max(now, t.at) - t.at)
+	share := uint32(uint64(t.share) * uint64(remaining) >> 24)
 	if t.linked {
-		share += 1<<24 - left
+		share += 1<<24 - remaining
 	}
 	return share
 }
@@ -52,7 +53,8 @@ func (t Together) shareAt(now uint32) uint32 {
 // halves[i] is 2^(-i/8), in units of 2^-24.
 var halves = [...]uint32{16777216, 15384774, 14107901, 12937002, 11863283, 10878678, 9975792, 9147841, 8388608}
 
-// fade returns 2^(-seconds/leadHalf) in units of 2^-24, interpolating linearly in halves.
+// fade returns 2^(-seconds/leadHalf) in units of 2^-24. It interpolates linearly between the
+// entries of the table above.
 func fade(seconds uint32) uint32 {
 	whole, rest := seconds/leadHalf, seconds%leadHalf
 	if whole > 24 {

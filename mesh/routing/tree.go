@@ -28,14 +28,14 @@ type Hop struct {
 	Served     bundle.Precedence // the precedence with which the bundle is handled
 	Urgent     bool              // a revocation or configuration
 	Purge      bool              // a purge record, which deletes a bundle
-	Reads      bool              // the neighbour serves the bundle's tag
-	Size       int
-	Neighbours int
-	Full       bool // the neighbour has no room for others' bundles
+	Reads      bool              // the neighbour is a recipient: it serves the bundle's tag (address)
+	Size       int               // of the bundle, in bytes
+	Neighbours int               // how many this node has
+	Full       bool              // the neighbour has no room for others' bundles
 	Worth      Worth
-	Compared   bool // the sets are compared at the normal interval for the link's class
+	Compared   bool // the two nodes compare their bundle sets at the normal interval for the link's class
 	Fat        bool // that interval is at most a second
-	Spared     bool // the node makes its offers on other links
+	Spared     bool // the node has chosen other links for its offers; see OffersOffTree
 }
 
 // Spread decides how to forward a bundle over a link. Its decisions build a broadcast tree
@@ -67,7 +67,8 @@ func Spread(h Hop) Way {
 // comparison. The first is small because most differences are.
 var sumsSteps = [...]int{6, 16, 32}
 
-// NextSums returns the total number of power sums to send after have did not suffice.
+// NextSums returns the total number of power sums to send in the next round, given the number
+// sent so far, which did not suffice.
 func NextSums(have int) int {
 	for _, n := range sumsSteps {
 		if n > have {
