@@ -28,7 +28,8 @@ type LeafAppender interface {
 }
 
 // blobLoop executes the state machine's blob operations in order. A leaf counts as stored only
-// once it is synced. A FarStore opens blobs concurrently with the writes.
+// once it is synced. With a FarStore (a store with high latency), blobs are opened concurrently
+// with the writes.
 func (s *Shell) blobLoop() {
 	ctx := context.Background()
 	_, far := s.cfg.Store.(FarStore)
@@ -83,7 +84,7 @@ type unsyncedWrite struct {
 type blobSyncer struct {
 	s           *Shell
 	queue       queue[[]unsyncedWrite]
-	unsynced    sync.WaitGroup
+	unsynced    sync.WaitGroup // counts the lists that are queued or being synced
 	failedSyncs atomic.Uint64
 }
 
@@ -135,6 +136,7 @@ func (y *blobSyncer) sync(list []unsyncedWrite) {
 	y.s.post(BlobsWritten{done})
 }
 
+// loadsLeaf reports whether the frame to send needs a leaf to be loaded.
 func loadsLeaf(o Send) bool {
 	switch o.Load.(type) {
 	case LoadLeaf, step.LoadEarly:
@@ -143,22 +145,22 @@ func loadsLeaf(o Send) bool {
 	return false
 }
 
-// leafFrame builds a leaf's frame in the link's scratch buffer: head, then the requested range
-// of the leaf. The result is valid until the next call.
-func (l *shellLink) leafFrame(ctx context.Context, store LeafAppender, head []byte, load LoadLeaf) ([]byte, error) {
-	b, err := store.AppendLeaf(ctx, append(l.scratch[:0], head...), load.Root, load.Leaf)
+// leafFrame builds a leaf's frame in the link's scratch buffer: the given header, then the
+// requested range of the leaf. The result is valid until the next call.
+func (l *shellLink) leafFrame(ctx context.Context, store LeafAppender, header []byte, load LoadLeaf) ([]byte, error) {
+	b, err := store.AppendLeaf(ctx, append(l.scratch[:0], header...), load.Root, load.Leaf)
 	if err != nil {
 		return nil, err
 	}
 	l.scratch = b
-	leaf := b[len(head):]
+	leaf := b[len(header):]
 	if load.Offset > load.End || load.End > len(leaf) {
 		return nil, ErrNotStored
 	}
 	if load.Offset > 0 {
 		copy(leaf, leaf[load.Offset:load.End])
 	}
-	return b[:len(head)+load.End-load.Offset], nil
+	return b[:len(header)+load.End-load.Offset], nil
 }
 
 // LeafWork describes the file transfers in progress.

@@ -39,6 +39,7 @@ func (s *Shell) commitFar(far FarStore) {
 	}
 }
 
+// ended reports whether the Shell has stopped.
 func (s *Shell) ended() bool {
 	select {
 	case <-s.done:
@@ -48,7 +49,8 @@ func (s *Shell) ended() bool {
 	}
 }
 
-// openBlob asks the store which leaves of a blob it holds, and posts the result to the state machine.
+// openBlob asks the store which leaves (chunks) of a blob it holds, and posts the result to the
+// state machine.
 func (s *Shell) openBlob(o OpenBlob) {
 	have, err := s.cfg.Store.OpenBlob(context.Background(), o.Blob)
 	s.checkSpace(err)

@@ -7,9 +7,10 @@ import (
 	"outrider/mesh/internal/index"
 )
 
-// This file holds the queries that a gateway needs. A gateway synchronises the agent with a
-// remote store that is reachable only at times, such as the core: it uploads bundles for other
-// nodes and downloads theirs.
+// This file holds the queries that a gateway needs. A gateway synchronises the agent (this
+// node's mesh state machine) with a remote store that is reachable only at times, such as the
+// core. It uploads bundles that are addressed to other nodes, and downloads the bundles that
+// those nodes sent.
 
 // A Standing is the state and origin of a bundle on this node.
 type Standing struct {
@@ -62,7 +63,8 @@ func (s *Shell) Served() (tags []identity.Tag) {
 	return tags
 }
 
-// ServedChanged returns a channel that signals a call of Watch. It supports one receiver.
+// ServedChanged returns a channel that is signalled when Watch is called, which may change the
+// result of Served. The channel supports one receiver.
 func (s *Shell) ServedChanged() <-chan struct{} { return s.retagged }
 
 // Each calls f for every bundle in the given state, except those that are sent only directly to
@@ -88,9 +90,9 @@ func (s *Shell) LeavesHere(root blob.Root, leaves []int) {
 	s.post(in)
 }
 
-// Lacks returns, in order, the groups of a blob in which leaves are missing. known is false if
-// no stored bundle refers to the blob, or while the store is still being asked which leaves it
-// holds.
+// Lacks returns, in order, the numbers of a blob's groups (runs of blob.GroupLeaves leaves) in
+// which leaves are missing. The second result is false if no stored bundle refers to the blob,
+// or while the store is still being asked which leaves it holds.
 func (s *Shell) Lacks(root blob.Root) (groups []int, known bool) {
 	s.look(func(m *Machine, _ Time) { groups, known = m.files.MissingGroups(root) })
 	return groups, known

@@ -53,8 +53,8 @@ func (s *Shell) lend(l *shellLink, theirs frame.State) {
 	}
 }
 
-// A liveOnlyChannel is a link that carries only calls, to a neighbour that also shares a
-// broadcast channel. Its Yield slows down that channel.
+// A liveOnlyChannel is a link that carries only calls, to a neighbour with which this node also
+// shares a broadcast channel. Its Yield slows down the broadcast channel.
 type liveOnlyChannel struct{ sideChannel }
 
 func (d liveOnlyChannel) Yield(rate int) {

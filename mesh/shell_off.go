@@ -49,8 +49,8 @@ func (s *Shell) Unaged(id bundle.ID) (lacks bool) {
 	return lacks
 }
 
-// age reads a stored purge record and returns the operation that rewrites it with
-// the new times in op.
+// age reads a stored purge record, and returns the operation that rewrites the
+// record with the new times in op.
 func (s *Shell) age(op SetTombstone) (Op, error) {
 	t, err := s.cfg.Store.Tombstone(context.Background(), op.ID)
 	if err != nil {

@@ -29,6 +29,7 @@ func (s *Shell) wallTime() time.Time {
 	return time.Now()
 }
 
+// daytime returns the input that tells the state machine the current time for transfer schedules.
 func (s *Shell) daytime() Daytime { return Daytime{steer.Minute(s.wallTime())} }
 
 // toNextMinute is the time until a transfer schedule may next begin or end.

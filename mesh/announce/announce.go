@@ -82,8 +82,8 @@ type Config struct {
 	Quiet func(iface string) bool
 	// Keys returns the gossip keys of all network secrets, newest first. It must return at least one.
 	Keys func() [][]byte
-	// Known reports whether this node already has contact with a peer. Around returns the
-	// number of such peers.
+	// Known reports whether this node already has contact with a peer. The function Around
+	// returns the number of such peers.
 	Known  func(identity.NodeID) bool
 	Around func() int
 	// Found is called for each discovered node that is not Known. It must not block.

@@ -9,8 +9,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The layout of an announcement, as described in the package comment. The "at" constants are
-// offsets in the plaintext.
+// The layout of an announcement, as described in the package comment. The constants atNode to
+// atEchoes are offsets in the plaintext.
 const (
 	version    = 1
 	nonceSize  = 12
@@ -28,7 +28,7 @@ const (
 
 var aad = []byte("outrider/v1/announcement\x00")
 
-// A number identifies an announcement. It is the start of its nonce.
+// A number identifies an announcement. It is the first bytes of the announcement's nonce.
 type number [numberSize]byte
 
 func numberOf(packet []byte) number { return number(packet[:numberSize]) }

@@ -20,8 +20,8 @@ const (
 	maxPast    = 1024            // packets remembered to detect replays
 )
 
-// fastPauses are the pauses between the first announcements after a change. The configured pace
-// follows.
+// fastPauses are the pauses between the first announcements after a change. Later announcements
+// follow the configured pace.
 var fastPauses = []time.Duration{0, time.Second, time.Second, 2 * time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second}
 
 // A talker holds the protocol logic: when to announce, what to send, and which announcements
@@ -39,9 +39,9 @@ type talker struct {
 	next     time.Time     // when the next announcement is due
 	lastSent time.Time     // when the last was sent
 	jitter   time.Duration // random percentage applied to the next pause, to avoid collisions
-	looked   time.Time     // when around was last called
-	step     int           // announcements since begin; indexes fastPauses
-	alone    bool
+	looked   time.Time     // when the known peers were last counted
+	step     int           // announcements since the last restart; indexes fastPauses
+	alone    bool          // no peer was known at the last count
 
 	sent   []sent // this node's recent announcements
 	heard  map[identity.NodeID]lastHeard
@@ -102,7 +102,8 @@ func (t *talker) due(now time.Time) bool {
 	return true
 }
 
-// pause returns the time until the next announcement. This node and its around peers share the pace.
+// pause returns the time until the next announcement, given the number of known peers. The pace
+// applies to all of them and this node together, so the pause grows with their number.
 func (t *talker) pause(around int) time.Duration {
 	pause := min(t.pace*time.Duration(1+around), max(maxPause, t.pace))
 	if t.step < len(fastPauses) {
@@ -124,8 +125,8 @@ func (t *talker) nextPacket(now time.Time, key []byte) ([]byte, error) {
 	return packet, nil
 }
 
-// key chooses the key for the next announcement. It is the newest, but every second time an
-// older one while an unknown node announces with that key.
+// key chooses the key for the next announcement, which is normally the newest. While an unknown
+// node announces with an older key, every second announcement uses that older key.
 func (t *talker) key(now time.Time) []byte {
 	keys := t.keys()
 	t.older = !t.older

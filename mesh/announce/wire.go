@@ -97,12 +97,13 @@ func bind(group netip.Addr, family int) (*net.UDPConn, error) {
 	return conn.(*net.UDPConn), nil
 }
 
-// follow updates the socket's interfaces from all, and reports whether a new address has appeared.
-func (w *groupSocket) follow(all []here.Addr, on func(here.Addr) bool) (fresh bool) {
+// follow updates the socket's interfaces from the machine's addresses, and reports whether a
+// new address has appeared. It uses only the addresses that the filter selects.
+func (w *groupSocket) follow(all []here.Addr, filter func(here.Addr) bool) (fresh bool) {
 	was := w.addrs
 	w.on, w.addrs = nil, nil
 	for _, a := range all {
-		if a.IP.Is4() != w.group.Is4() || !a.Multicast || !a.Carrier || a.IP.IsLoopback() || a.Inner() || !on(a) {
+		if a.IP.Is4() != w.group.Is4() || !a.Multicast || !a.Carrier || a.IP.IsLoopback() || a.Inner() || !filter(a) {
 			continue
 		}
 		w.addrs = append(w.addrs, a.IP)

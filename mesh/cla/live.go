@@ -16,8 +16,8 @@ type Side interface {
 
 // Live is the consumer of live packets.
 type Live interface {
-	// Attach is called when a neighbour has advertised support for live packets. hear receives
-	// its packets. It may retain them and must not block. detach is called once, after the last
-	// packet.
+	// Attach is called when a neighbour has advertised support for live packets. The returned
+	// function hear receives the neighbour's packets; it may retain them and must not block.
+	// The returned function detach is called once, after the last packet.
 	Attach(Side) (hear func(packet []byte), detach func())
 }

@@ -28,17 +28,18 @@ import (
 
 // Limits of memory and logging.
 const (
-	maxStrangers = 2048        // unknown sources in each of two generations
-	maxKnown     = 1024        // authenticated sources
-	knownTime    = time.Hour   // how long a source stays known after Vouch
-	logEvery     = time.Minute // minimum interval between log lines
-	logFrom      = 8           // minimum refusals for a log line
-	maxOffenders = 8           // sources listed in a report
-	paceSlot     = 100 * time.Millisecond
-	pacePerSlot  = 500 // refusals in one slot after which the listener pauses; each costs about 20 µs
+	maxStrangers = 2048                   // unknown sources in each of two generations
+	maxKnown     = 1024                   // authenticated sources
+	knownTime    = time.Hour              // how long a source stays known after Vouch
+	logEvery     = time.Minute            // minimum interval between log lines
+	logFrom      = 8                      // minimum refusals for a log line
+	maxOffenders = 8                      // sources listed in a report
+	paceSlot     = 100 * time.Millisecond // the period in which refusals are counted for Rest
+	pacePerSlot  = 500                    // refusals in one slot after which the listener pauses; each costs about 20 µs
 )
 
-// A Rate is a token bucket that holds Burst tokens and gains one every Every.
+// A Rate is a token bucket. It holds up to Burst tokens, and gains one token in each period of
+// length Every.
 type Rate struct {
 	Burst int
 	Every time.Duration
@@ -56,7 +57,7 @@ type Limits struct {
 
 // A source is the unit of rate limiting: an address or a local account.
 type source struct {
-	at      netip.Addr // a result of Household; invalid for an account
+	at      netip.Addr // the IPv4 address or IPv6 prefix (see Household); invalid for an account
 	account uint32     // user ID, if local
 	local   bool
 }

@@ -8,16 +8,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An epoch (a conversation's key period) whose members belong to two federated networks carries
-// a border in its operation: an ID derived from both networks' IDs. The border replaces the
-// network ID in every hash on which all members must agree. A wrap (the epoch's secret,
-// encrypted for one device) and a prekey stay bound to their own device's network.
+// An epoch (a conversation's key period) starts with a signed operation, an Op. If the epoch's
+// members belong to two federated networks, the operation carries a border: an ID derived from
+// both networks' IDs. The border replaces the network ID in every hash on which all members
+// must agree. A wrap (the epoch's secret, encrypted for one device) and a prekey stay bound to
+// their own device's network.
 
 // A BorderFunc decides whether an epoch with these members is allowed for the given border. A
 // zero border means an epoch within one network.
 //
-// It is called once, after the epoch has been authenticated. OpenEpoch returns its error and
-// changes nothing. It runs with the keyring locked and must not call the keyring.
+// The function is called once, after the epoch has been authenticated. If it returns an error,
+// OpenEpoch returns that error and changes nothing. The function runs with the keyring locked
+// and must not call the keyring.
 type BorderFunc func(border identity.NetworkID, group identity.Conversation, members []Member) error
 
 // Abroad holds the addressing of a recipient in a federated network.
@@ -41,8 +43,8 @@ func (s *Self) realm(o Op) identity.NetworkID { return cmp.Or(o.Border, s.Networ
 // networkOf returns the network that certified a recipient.
 func (s *Self) networkOf(r Recipient) identity.NetworkID { return cmp.Or(r.Abroad.Network, s.Network) }
 
-// checkAbroad returns an error if a recipient belongs to another network whose border with this
-// one is not the epoch's.
+// checkAbroad returns an error if a recipient belongs to another network, unless the given
+// border is the one between that network and this one.
 func (s *Self) checkAbroad(to []Recipient, border identity.NetworkID) error {
 	for _, r := range to {
 		if n := r.Abroad.Network; !n.IsZero() && Border(s.Network, n) != border {
@@ -55,7 +57,7 @@ func (s *Self) checkAbroad(to []Recipient, border identity.NetworkID) error {
 // permitBorder asks Self.Border whether the epoch is allowed.
 func (s *Self) permitBorder(e *epoch) error {
 	if s.Border == nil {
-		return nil // readable has already refused every epoch with a border
+		return nil // Self.readable has already refused every epoch with a border
 	}
 	group, err := e.op.group()
 	if err == nil {

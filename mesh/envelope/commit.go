@@ -18,7 +18,7 @@ func commitment(wrapped key) [32]byte { return identity.Hash(identity.LabelEpoch
 
 func (o Op) committed() bool { return o.Commit != [32]byte{} }
 
-// unwrap decrypts the epoch secret that one device sealed for another. ok is false if
+// unwrap decrypts the epoch secret that one device sealed for another. It returns false if
 // decryption fails or the secret does not match the operation's commitment.
 func (o Op) unwrap(hash opHash, from, to identity.DeviceID, opener key, sealed []byte) (wrapped key, ok bool) {
 	plain, err := opener.open(sealed, secretAAD(hash, from, to, o.RosterHash))
@@ -75,7 +75,7 @@ func wrongSecret(e *epoch, device identity.DeviceID, number uint32, header, enc 
 }
 
 // CheckWrongSecret verifies a WrongSecret's proof, and needs no secrets. A nil error means that
-// issuer committed to one secret and gave another to the returned member.
+// the issuer committed to one secret and gave another to the returned member.
 //
 // A secret that does not decrypt at all proves nothing to a third party, because the member
 // could have supplied a wrong key. That case returns ErrForged.

@@ -22,9 +22,9 @@ type epochTable struct {
 	later         map[EpochID]bool            // stored by a later release and not loaded; see skipUnsupported
 	tags          map[identity.Tag]*epoch     // by the address of each day's bundles
 	conversations map[ConversationID][]*epoch // oldest first
-	once          map[EpochID]bool            // started with single-use reply keys only
+	once          map[EpochID]bool            // epochs that were started with single-use reply keys only
 	rolledBack    bool                        // see Keyring.RolledBack
-	startOverAge  int64                       // the keyring's age at the last StartOver; 0 if never
+	startOverAge  int64                       // the keyring's age (its own clock) at the last StartOver; 0 if never
 }
 
 func (t *epochTable) load() error {
@@ -39,7 +39,7 @@ type epoch struct {
 	hash       opHash
 	roster     roster // the member devices; a member's index is its slot
 	slot       int    // this device's index in roster
-	proof      []byte // Merkle root of all wraps, and the issuer's signature
+	proof      []byte // Merkle root of all wraps (the secret, encrypted for each member), and the issuer's signature
 	learned    int64  // the keyring's age when it learned of the epoch
 	superseded int64  // the keyring's age when a newer epoch replaced it; 0 if none has
 	pending    bool   // started on this device, and not yet used for a message
@@ -66,9 +66,9 @@ func (e *epoch) member(slot int) *chains {
 	return c
 }
 
-// order compares two epochs of a conversation, oldest first, by their issuers' timestamps. The
-// maximum timestamp cannot be exceeded, so among epochs that have it the one learned later is
-// newer.
+// order compares two epochs of a conversation, oldest first, by their issuers' timestamps. An
+// issuer cannot follow an epoch that has the maximum timestamp with a higher one. So if both
+// epochs have the maximum, the one that this keyring learned later is newer.
 func (e *epoch) order(o *epoch) int {
 	if e.op.Sent == math.MaxUint64 && o.op.Sent == math.MaxUint64 && e.learned != o.learned {
 		return cmp.Compare(e.learned, o.learned)

@@ -7,16 +7,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An epoch (key period) of a group differs from that of a direct conversation in two ways: its
-// operation names the group, and the keyring checks its members with Self.Group. Its records
-// have their own prefix, because releases without groups would mistake it for a direct epoch.
+// An epoch (key period) of a group differs from that of a direct conversation in two ways: the
+// signed operation that starts it names the group, and the keyring checks its members with
+// Self.Group. The stored records of group epochs have their own prefix, because releases
+// without groups would mistake them for direct epochs.
 
-// A GroupFunc decides whether issuer may start an epoch for a group, and whether all members
-// belong to the group. members excludes compliance readers. It returns ErrUnsupported for an
-// unknown kind of group.
+// A GroupFunc decides whether the issuer may start an epoch for a group, and whether all
+// members belong to the group. The list of members excludes compliance readers, which only
+// receive for the archive. The function returns ErrUnsupported for an unknown kind of group.
 //
-// It is called once, after the epoch has been authenticated. OpenEpoch returns its error and
-// changes nothing. It runs with the keyring locked and must not call the keyring.
+// The function is called once, after the epoch has been authenticated. If it returns an error,
+// OpenEpoch returns that error and changes nothing. The function runs with the keyring locked
+// and must not call the keyring.
 type GroupFunc func(group identity.Conversation, issuer identity.UserID, members []identity.UserID) error
 
 const groupPrefix = "group/"
@@ -57,8 +59,8 @@ func (s *Self) readable(o Op) bool {
 	return o.Kind == OpDirect || o.ofGroup() && s.Group != nil
 }
 
-// named checks that an epoch's conversation ID is the one derived from its group or, for a
-// direct conversation, from its members.
+// named checks that an epoch's conversation ID is the one derived from its group
+// or, for a direct conversation, from its members.
 func (s *Self) named(e *epoch) error {
 	group, err := e.op.group()
 	if err != nil {

@@ -21,8 +21,8 @@ const MaxSigners = format.MaxSigners
 // jointAt is the reserved sender slot and index that mark a joint message.
 var jointAt = position{slot: 0xffff}
 
-// A Signature is a member's roster slot (2 bytes), followed by its signature of its statement
-// in a joint message.
+// A Signature is a member's slot (its index in the epoch's member list, 2 bytes), followed by
+// the member's signature of its statement in a joint message.
 type Signature [2 + sigSize]byte
 
 func (s Signature) slot() uint16 { return binary.BigEndian.Uint16(s[:]) }
@@ -84,7 +84,7 @@ func (s *Signer) Sign(said []byte) (out Signature) {
 }
 
 // Seal returns the encrypted payload for the bundle with this header. Readers must be able to
-// derive each signer's statement from body.
+// derive each signer's statement from the given body.
 func (s *Signer) Seal(header, body []byte, signatures []Signature) ([]byte, error) {
 	if len(signatures) == 0 || len(signatures) > MaxSigners || len(header) == 0 || len(header) > MaxHeader {
 		return nil, fmt.Errorf("envelope: seal: %d signers, header of %d bytes: %w", len(signatures), len(header), ErrTooLarge)
@@ -115,7 +115,7 @@ func (s *Signer) Seal(header, body []byte, signatures []Signature) ([]byte, erro
 var ErrJoint = errors.New("a joint message")
 
 // A Joint is a decrypted joint message, which Open returns as an error that matches ErrJoint.
-// Its contents are unverified until Said has checked them.
+// Its contents are unverified until [Joint.Said] has checked them.
 type Joint struct {
 	Epoch      EpochID
 	Type       Type
@@ -169,8 +169,9 @@ func (e *epoch) parseJoint(fields []byte) (*Joint, error) {
 	return j, nil
 }
 
-// Said verifies that the i-th signer signed body, and returns body as a message from that
-// device. Do not pass the result to Accept. Errors match ErrOwn, ErrUnknownSender or ErrForged.
+// Said verifies that the i-th signer signed the given body, and returns that body as a message
+// from the signer's device. Do not pass the result to Accept. Errors match ErrOwn,
+// ErrUnknownSender or ErrForged.
 func (j *Joint) Said(i int, body []byte) (*Opened, error) {
 	e, s := j.epoch, j.Signatures[i]
 	m := e.roster[s.slot()]

@@ -10,13 +10,14 @@ import (
 // This file implements broadcast encryption by the complete subtree method of Naor, Naor and
 // Lotspiech, so that a large group can remove members cheaply.
 //
-// The device that starts a large epoch (key period) from prekeys alone deals a key for each
-// branch (node) of a binary tree over the roster. Each device gets the keys on the path from
-// its leaf to the root. A secret that is encrypted under the siblings of some devices' paths
+// A device that starts a large epoch (key period) from prekeys alone is the dealer. It builds a
+// binary tree whose leaves are the slots, the positions in the epoch's roster (member list),
+// and deals a key for each branch (tree node). Each device gets the keys on the path from its
+// leaf to the root. A secret that is encrypted under the siblings of some devices' paths
 // reaches all other devices: excluding one of 500 takes nine encryptions.
 //
-// The dealer and the holders that it names have the master key of the whole tree. The tree
-// cannot exclude any of them.
+// The dealer has the master key of the whole tree, and so do the devices that it names as
+// holders. The tree cannot exclude any of them.
 
 // MaxHolders is the most devices, other than the dealer, that get a key tree's master key.
 const MaxHolders = 32
@@ -28,8 +29,8 @@ func (b branch) bytes() []byte { return binary.BigEndian.AppendUint16(nil, uint1
 
 func (k key) ofBranch(b branch) key { return k.derive(identity.LabelTreeBranch, b.bytes()) }
 
-// pathOf lists the branches whose keys a slot gets in a roster of n, from its leaf upwards. It
-// omits the root.
+// pathOf lists the branches whose keys a slot gets in a roster of n members, from its leaf
+// upwards. It omits the root.
 func pathOf(slot, n int) (path []branch) {
 	for b := leafOf(slot, n); b > top; b /= 2 {
 		path = append(path, b)
@@ -76,7 +77,7 @@ func (e *epoch) holdsWholeTree() bool {
 }
 
 // cover returns the fewest branches below the root that together contain exactly the slots for
-// which included is true.
+// which included[slot] is true.
 func cover(included []bool) (out []branch) {
 	first := int(leafOf(0, len(included)))
 	var walk func(b branch, from, to int)

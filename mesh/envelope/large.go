@@ -9,13 +9,15 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file starts an epoch (key period) of a large group. To save bytes, the roster is not
-// sent to each device separately, and the secret reaches each device by the cheapest transport:
+// This file starts an epoch (key period) of a large group. To save bytes, the roster (member
+// list) is not sent to each device separately, and the secret reaches each device by the
+// cheapest transport:
 //   - in a step, a single message in an earlier epoch of the group;
 //   - warm, as a message in an existing direct conversation;
 //   - cold, in a wrap, which encrypts the secret to the device's prekey.
 //
-// See LARGE.md.
+// A cold start for all members also deals (distributes) a key tree, with which a later step can
+// exclude members. See LARGE.md.
 
 // LargeOptions configures the start of a large group's epoch.
 type LargeOptions struct {
@@ -33,7 +35,8 @@ type Start struct {
 	ID        EpochID
 	Transport Transport
 	Wraps     []Wrap
-	// Step is the body of a TypeStart message to seal in the earlier epoch In, or nil.
+	// Step is the body of a TypeStart message, or nil. Seal it in the earlier epoch that the
+	// field In names.
 	Step []byte
 	In   EpochID
 	// Secret is the body of a TypeStart message to send directly to each device in Warm.
@@ -50,13 +53,13 @@ const maxWrapsWithRoster = 2
 // A plan records how an epoch's secret reaches each device.
 type plan struct {
 	transport Transport
-	from      *epoch        // the earlier epoch in which the step is sealed, or nil
-	tree      key           // master key of from's key tree, or of the newly dealt one
-	aged      time.Duration // age of the key material that the new epoch inherits
-	direct    []*epoch      // direct epochs whose chain keys encrypt the secret in the step
-	pairs     []byte        // the result of sealPairs for direct
-	warm      []identity.DeviceID
-	cold      []Recipient
+	from      *epoch              // the earlier epoch in which the step is sealed, or nil
+	tree      key                 // master key of that epoch's key tree, or of the newly dealt tree
+	aged      time.Duration       // age of the key material that the new epoch inherits
+	direct    []*epoch            // direct epochs whose chain keys encrypt the secret in the step
+	pairs     []byte              // the secret, encrypted with those chain keys by sealPairs
+	warm      []identity.DeviceID // devices that get the secret in a direct message
+	cold      []Recipient         // devices that get a wrap
 }
 
 // StartLarge is StartEpoch for a large group.
@@ -171,7 +174,8 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 }
 
 // usableTree returns the newest epoch with a key tree, and the tree's master key. It returns
-// nil unless this device has that key and every other device that has it is still in ros.
+// nil unless this device has that key and every other device with that key is still in the new
+// roster.
 func (t *epochTable) usableTree(c ConversationID, ros roster) (*epoch, key) {
 	for _, e := range slices.Backward(t.conversations[c]) {
 		if e.pending || !e.op.dealt() {

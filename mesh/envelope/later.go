@@ -6,9 +6,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// After a downgrade, the records may hold epochs (key periods) of a kind that only a later
-// release knows. Those epochs and their related records are left untouched, so that they work
-// again after the next upgrade.
+// After a downgrade, the keyring's stored records may hold epochs (key periods) of a kind that
+// only a later release knows. Those epochs and their related records are left untouched, so
+// that they work again after the next upgrade.
 
 // recordVersion returns the version at the start of a record, or 0 if it has none.
 func recordVersion(value []byte) uint64 {
@@ -30,8 +30,8 @@ func (t *epochTable) skipUnsupported(name string) error {
 	return nil
 }
 
-// ofSkippedEpoch reports whether a record belongs to a skipped epoch. After prefix, such a
-// record's name starts with the epoch's ID.
+// ofSkippedEpoch reports whether a record belongs to a skipped epoch. The name of such a record
+// is the given prefix, followed by the epoch's ID.
 func (t *epochTable) ofSkippedEpoch(prefix, name string) bool {
 	var id EpochID
 	rest := strings.TrimPrefix(name, prefix)

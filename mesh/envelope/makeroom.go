@@ -17,8 +17,9 @@ func weight(op Op, ros roster) int {
 }
 
 // makeRoom destroys old epochs until one more fits. The quota is per conversation, so a flood
-// of epochs affects only that conversation. If the whole keyring is full, it evicts from the
-// conversation with the most epochs, provided that one has more than a direct conversation may.
+// of epochs affects only that conversation. If the whole keyring is full, makeRoom evicts from
+// the conversation with the most epochs, but only if that conversation has more epochs than a
+// direct conversation may have.
 func (t *epochTable) makeRoom(op Op, ros roster) error {
 	for {
 		es, taken := t.conversations[op.Conversation], weight(op, ros)
@@ -47,9 +48,10 @@ func (t *epochTable) makeRoom(op Op, ros roster) error {
 	return t.destroy(t.evictionCandidate(largest))
 }
 
-// evictionCandidate returns the epoch that a conversation over its quota gives up: the one held
-// longest, and in a group the one held longest of the issuer that uses most of the quota. It
-// ignores the issuers' timestamps, and never returns the current epoch.
+// evictionCandidate returns the epoch that a conversation over its quota gives up. In a direct
+// conversation, that is the epoch held longest. In a group, it first finds the issuer whose
+// epochs use most of the quota, and returns that issuer's epoch held longest. It ignores the
+// issuers' timestamps, and never returns the current epoch.
 func (t *epochTable) evictionCandidate(c ConversationID) (oldest *epoch) {
 	newest, taken := t.newest(c), map[identity.DeviceID]int{}
 	for _, e := range t.conversations[c] {

@@ -14,15 +14,15 @@ import (
 // OpenStart.
 const TypeStart = format.TypeStart
 
-// A startBody is the body of TypeStart. It carries the new epoch's secret in exactly one of
-// Secret, Seals and Pairs.
+// A startBody is the body of TypeStart. It carries the new epoch's secret in exactly one of the
+// fields Secret, Seals and Pairs.
 type startBody struct {
 	Epoch   []byte `cbor:"1,keyasint"`
 	Secret  []byte `cbor:"2,keyasint,omitempty"`
-	Seals   []byte `cbor:"3,keyasint,omitempty"` // see sealUnder
+	Seals   []byte `cbor:"3,keyasint,omitempty"` // the secret under keys of the group's key tree; see sealUnder
 	Opening []byte `cbor:"4,keyasint,omitempty"` // encrypted; absent if the opening is a separate bundle
-	Pairs   []byte `cbor:"5,keyasint,omitempty"` // see sealPairs
-	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots of removed members, which need not wait for a pair
+	Pairs   []byte `cbor:"5,keyasint,omitempty"` // the secret under keys of direct conversations; see sealPairs
+	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots (roster indexes) of removed members, which need not wait for a pair
 }
 
 func parseStartBody(body []byte) (b startBody, err error) {
@@ -34,8 +34,8 @@ func parseStartBody(body []byte) (b startBody, err error) {
 	return b, nil
 }
 
-// An opening holds a large epoch's operation and roster. It is encrypted with a key derived
-// from the epoch's secret.
+// An opening holds a large epoch's signed operation and its roster (member list). It is
+// encrypted with a key derived from the epoch's secret.
 type opening struct {
 	Op        []byte `cbor:"1,keyasint"`
 	Signature []byte `cbor:"2,keyasint"`           // the issuer's, over a Merkle root of zeros
@@ -52,18 +52,18 @@ func (k key) openingTag() identity.Tag {
 
 func openingAAD(header []byte) []byte { return append(identity.LabelOpening.Prefix(), header...) }
 
-// An expected is an epoch secret that waits for its opening. It is kept only in memory, because
-// the message that brought it has not been accepted and can be opened again.
+// An expected is an epoch secret whose opening has not arrived yet. It is kept only in
+// memory, because the message that brought it has not been accepted and can be decrypted again.
 type expected struct {
 	wrapped  key               // the secret
 	by       identity.DeviceID // its sender
-	openedAt int64             // the keyring's age when it was last opened
+	openedAt int64             // the keyring's age when the secret's message was last decrypted
 }
 
 const (
 	// maxExpected limits the secrets that wait, and maxExpectedOfOne those from one sender.
 	maxExpected, maxExpectedOfOne = 256, 16
-	// expectFor is how long a secret waits after it was last opened.
+	// expectFor is how long a secret waits after its message was last decrypted.
 	expectFor = time.Hour
 )
 
@@ -92,8 +92,9 @@ func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
 	return fmt.Errorf("envelope: open epoch: %w", ErrOpening)
 }
 
-// OpenStart processes a decrypted TypeStart message, as OpenEpoch does a wrap. Accept the
-// message only if the error is nil or permanent.
+// OpenStart processes a decrypted TypeStart message. It is the counterpart of OpenEpoch, which
+// processes a secret that was encrypted to a prekey. Accept the message only if the error is
+// nil or permanent.
 //   - ErrOpening, ErrUnknownEpoch, ErrBusy: refuse the message, and open it again later.
 //   - ErrNotForUs: this device is not in the epoch, or receives it by another transport.
 //   - ErrKeyGone, ErrTooFarAhead: only a new epoch helps.
@@ -141,8 +142,8 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	return joinByStep(k, wrapped, body, from)
 }
 
-// joinByStep joins an epoch whose opening is inside the TypeStart message, which arrived in the
-// epoch from.
+// joinByStep joins an epoch whose opening is inside the TypeStart message. The last parameter
+// is the earlier epoch in which that message arrived.
 func joinByStep(k *Keyring, wrapped key, body startBody, from *epoch) (EpochInfo, error) {
 	fields, err := wrapped.openingKey().open(body.Opening, identity.LabelOpening.Prefix())
 	if err != nil {
@@ -157,7 +158,7 @@ func (t *epochTable) startedBy(wrapped key) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(t.byID)), func(e *epoch) bool { return e.op.Commit == commit })
 }
 
-// openOpening decrypts the bundle for which an expected secret was waiting, and joins its epoch.
+// openOpening decrypts the bundle for which a secret was waiting, and joins its epoch.
 func (k *Keyring) openOpening(tag identity.Tag, header, payload []byte) (EpochInfo, error) {
 	wrapped := k.expected[tag].wrapped
 	defer clear(wrapped[:])

@@ -50,7 +50,7 @@ func (t *epochTable) sealPairs(direct []*epoch, next EpochID, wrapped key) ([]by
 	return slices.Concat(pairs...), nil
 }
 
-// A pair is a pair that this device has decrypted.
+// A pair is an entry of the message that this device has decrypted.
 type pair struct {
 	wrapped    key          // the new epoch's secret
 	consumeKey func() error // consumes the message key

@@ -12,8 +12,8 @@ import (
 // opens an epoch with such a reader also makes a wrap for it. The operation contains the
 // secret's hash, so nobody can pass on a wrong secret.
 
-// In an epoch of up to allPass devices, every device passes the secret on. In a larger one,
-// passers devices do so on average.
+// In an epoch with at most allPass devices, every device passes the secret on. In a larger
+// epoch, only some do, and the constant passers is their average number.
 const allPass, passers = 64, 8
 
 // passes decides whether this device passes the secret on. The choice is local and random, so
@@ -71,8 +71,8 @@ func (k *Keyring) PassOn(secret *EpochSecret, to []Recipient, opts EpochOptions)
 // issuedSize is the length of the issuer's proof: the Merkle root over all wraps, and its signature.
 const issuedSize = 32 + sigSize
 
-// passer verifies a wrap that was passed on. The sender must be a member that may send, and the
-// epoch must carry its issuer's signature. passer returns the sender and its key.
+// passer verifies a wrap that was passed on, and returns its sender and the sender's key.
+// The sender must be a member that may send, and the epoch must carry its issuer's signature.
 func (s *Self) passer(e *epoch, issuer identity.PublicKey, f frame) (from identity.DeviceID, signer identity.PublicKey, err error) {
 	from = identity.DeviceID(f.Passer)
 	slot := e.roster.slot(from)

@@ -7,8 +7,8 @@ import (
 	"outrider/mesh/envelope/secret"
 )
 
-// A strongbox is the device's part of the vault. Its methods compute the vault IDs of this
-// package's secrets.
+// A strongbox is the device's part of the vault, the store for secrets that must be erasable.
+// Its methods compute the vault IDs of this package's secrets.
 type strongbox struct{ secret.Box }
 
 func (s strongbox) epochID(e EpochID) secret.ID { return s.ID(secret.Epoch, e[:]) }

@@ -11,13 +11,13 @@ import (
 // the seeds from which the unused chains derive, which at first is just the root. When a chain
 // first advances, the seed above it is erased, for forward secrecy.
 
-// A branch is a node of a binary tree over the slots (member indexes) of a roster. The root,
-// top, is 1, and the children of n are 2n and 2n+1.
+// A branch is a node of a binary tree over the slots (member indexes) of a roster. The root is
+// branch 1, and the children of branch n are 2n and 2n+1.
 type branch uint16
 
-const top branch = 1
+const top branch = 1 // the root
 
-// leafOf returns the leaf of a slot in a roster of n.
+// leafOf returns the leaf of a slot in a roster of n members.
 func leafOf(slot, n int) branch { return branch(1<<bits.Len(uint(n-1)) + slot) }
 
 // childSeed derives the seed of b from k, the seed of b's parent.
@@ -33,13 +33,13 @@ func (c *chains) seed(box strongbox) (at branch, seed key, err error) {
 	return at, seed, err
 }
 
-// descend derives the leaf's seed from the seed at branch at. If keep is not nil, it is called
-// with the seed of each sibling on the path.
-func (c *chains) descend(at branch, seed key, keep func(branch, key) error) (key, error) {
+// descend derives the leaf's seed from the seed of the given branch above it. If onSibling is
+// not nil, it is called with the seed of each sibling on the path.
+func (c *chains) descend(at branch, seed key, onSibling func(branch, key) error) (key, error) {
 	for below := bits.Len16(uint16(c.leaf)) - bits.Len16(uint16(at)); below > 0; below-- {
 		at = c.leaf >> (below - 1)
-		if keep != nil {
-			if err := keep(at^1, seed.childSeed(at^1)); err != nil {
+		if onSibling != nil {
+			if err := onSibling(at^1, seed.childSeed(at^1)); err != nil {
 				return key{}, err
 			}
 		}

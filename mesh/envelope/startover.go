@@ -6,18 +6,20 @@ import (
 	"time"
 )
 
-// A keyring that was restored from a backup has forgotten which keys it used since, and would
-// reuse its chain keys and prekeys. It must therefore start over. It encrypts nothing more in
-// the epochs (key periods) that it knows, but still decrypts in them. Its new prekeys have
-// numbers that tell other devices that it was restored, and when; see prekey.RestoredAt.
+// A keyring that was restored from a backup has forgotten which keys it used after the backup
+// was made, and would reuse its chain keys and prekeys. It must therefore start over. It
+// encrypts nothing more in the epochs (key periods) that it knows, but still decrypts in them.
+// Its new prekeys have numbers that tell other devices that it was restored, and when; see
+// prekey.RestoredAt.
 
-// startOverRecord is the record that holds the keyring's age at the last StartOver, in 8 bytes.
+// startOverRecord is the record that holds the keyring's age (its own clock) at the last
+// StartOver, in 8 bytes.
 const startOverRecord = "startover"
 
-// StartOver tells the keyring that it was restored from a backup at the given time. seen is the
-// highest number of this device's prekeys known to any node. When it returns, the new prekeys
-// are durable, and the caller must publish them.
-func (k *Keyring) StartOver(at time.Time, seen uint32) error {
+// StartOver tells the keyring that it was restored from a backup at the given time. highestSeen
+// is the highest number of this device's prekeys known to any node. When StartOver returns, the
+// new prekeys are durable, and the caller must publish them.
+func (k *Keyring) StartOver(at time.Time, highestSeen uint32) error {
 	k.lock()
 	defer k.mu.Unlock()
 	// Retire the epochs first, so that nothing is encrypted with a used key.
@@ -25,7 +27,7 @@ func (k *Keyring) StartOver(at time.Time, seen uint32) error {
 		return err
 	}
 	clear(k.replies)
-	return k.prekeys.StartOver(at, seen)
+	return k.prekeys.StartOver(at, highestSeen)
 }
 
 func (t *epochTable) startOver() error {
@@ -77,8 +79,8 @@ func (t *epochTable) loadStartOver() error {
 	return nil
 }
 
-// Ahead reports whether chains name messages from this device that it has not sent yet. That
-// means that the device was restored from a backup, or that a clone of it is running.
+// Ahead reports whether the given ranges name messages from this device that it has not sent
+// yet. If so, the device was restored from a backup, or a clone of it is running.
 func (k *Keyring) Ahead(chains []ChainRanges) bool {
 	k.lock()
 	defer k.mu.Unlock()

@@ -8,7 +8,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// TypingSize is the length in bytes of a typing indicator: nonce (8), sender's slot (2), MAC (14).
+// TypingSize is the length in bytes of a typing indicator: nonce (8), sender's slot (2), MAC
+// (14). A slot is an index in the list of members.
 const TypingSize = 24
 
 // typingHead is the length of the nonce and slot.

@@ -23,10 +23,10 @@ import (
 // the live-position chain, 4 bytes each, both exclusive.
 const usedPrefix = "used/"
 
-// used is the recorded high-water mark of one of this device's chains.
+// A used is the recorded high-water mark of one of this device's chains.
 type used struct {
 	until   uint32 // counters below this may have been used
-	checked bool   // the chain in the vault was compared with until
+	checked bool   // the chain in the vault has been compared with this mark
 }
 
 func chainNumber(live bool) int {
@@ -60,7 +60,7 @@ func (t *epochTable) wentBack(e *epoch) (bool, error) {
 	return behind(&c.mail, e.used[0]) || behind(&c.live, e.used[1]), nil
 }
 
-// witness records that a chain's counters below until are reserved for use.
+// witness records that a chain's counters below the given limit are reserved for use.
 func (t *epochTable) witness(e *epoch, live bool, until uint32) error {
 	u := &e.used[chainNumber(live)]
 	if until <= u.until {

@@ -9,11 +9,11 @@ const replayCacheSize = 4096
 // use.
 type recorder struct {
 	seen map[[nonceSize]byte]struct{}
-	ring [][nonceSize]byte // once it is full, the oldest is at next
+	ring [][nonceSize]byte // once the ring is full, ring[next] is the oldest
 	next int
 }
 
-// again records a nonce and reports whether it was already there.
+// again records a nonce and reports whether it had been recorded before.
 func (r *recorder) again(nonce [nonceSize]byte) bool {
 	if _, ok := r.seen[nonce]; ok {
 		return true
@@ -32,9 +32,9 @@ func (r *recorder) again(nonce [nonceSize]byte) bool {
 	return false
 }
 
-// ofGroup reports whether one of keys decrypts a memberlist packet, which is a version byte, a
-// nonce and the ciphertext. memberlist decrypts it again, so a genuine packet costs two
-// decryptions and a forged one costs one.
+// ofGroup reports whether one of the keys decrypts a memberlist packet, which is a version
+// byte, a nonce and the ciphertext. The memberlist library decrypts an accepted packet again,
+// so a genuine packet costs two decryptions and a forged one costs one.
 func ofGroup(keys [][]byte, b []byte) bool {
 	if len(b) < minPacket || b[0] != wireVersion {
 		return false

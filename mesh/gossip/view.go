@@ -22,7 +22,7 @@ import (
 
 // views tracks how other nodes' digests compare with this node's. Gossip.mu guards it.
 type views struct {
-	own        uint64        // the mark of this node's own entry
+	own        uint64        // the hash of this node's own entry; see the function mark
 	mismatches int           // consecutive mismatches
 	pause      time.Duration // minimum time until the next exchange
 	exchanged  time.Time     // time of the last exchange

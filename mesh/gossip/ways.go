@@ -20,7 +20,8 @@ import (
 // before its other addresses are tried too.
 const triesBeforeFallback = 2
 
-// route returns the address to use for the member that memberlist addresses as at.
+// route returns the address to use for a member, given the name and the advertised address by
+// which memberlist knows it.
 func (g *Gossip) route(name string, at netip.AddrPort) netip.AddrPort {
 	id, err := identity.ParseNodeID(name)
 	if err != nil {
@@ -102,8 +103,8 @@ func (g *Gossip) hearAt(id identity.NodeID, m *member, at netip.AddrPort) {
 }
 
 // met records that a member answers at an address, before its metadata is known. For a live
-// member only its signed addresses are accepted, because any holder of the group key can greet
-// in its name.
+// member only its signed addresses are accepted, because any holder of the gossip key can send
+// a greeting in that member's name.
 func (g *Gossip) met(id identity.NodeID, at netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -61,11 +61,12 @@ func bridge(iface string) bool {
 	return err == nil
 }
 
-// Best returns the addresses that satisfy fits, in the order in which another machine should
-// try them. It prefers IPv4, then addresses that are not link-local, then interfaces with a
-// carrier, then private addresses. It omits Inner interfaces unless there are no others.
-func Best(all []Addr, fits func(netip.Addr) bool) []netip.Addr {
-	fit := slices.DeleteFunc(slices.Clone(all), func(a Addr) bool { return !reachable(a.IP) || !fits(a.IP) })
+// Best returns the addresses that the filter accepts, in the order in which another machine
+// should try them. It prefers IPv4, then addresses that are not link-local, then interfaces
+// with a carrier, then private addresses. It omits the interfaces of containers and virtual
+// machines (see Addr.Inner) unless there are no others.
+func Best(all []Addr, filter func(netip.Addr) bool) []netip.Addr {
+	fit := slices.DeleteFunc(slices.Clone(all), func(a Addr) bool { return !reachable(a.IP) || !filter(a.IP) })
 	if outer := slices.DeleteFunc(slices.Clone(fit), Addr.Inner); len(outer) > 0 {
 		fit = outer
 	}

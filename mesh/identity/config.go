@@ -15,8 +15,9 @@ const (
 	MaxScope = 32
 )
 
-// A Handout is the way in which a config is distributed. It is signed, so that nobody can pass
-// off a link as a push, which would outrank newer links.
+// A Handout is the way in which a config is distributed: as a link, or pushed through the mesh.
+// The Handout is signed with the config, so that nobody can pass off a link as a push, which
+// would outrank newer links.
 type Handout uint8
 
 // The ways of distribution.
@@ -163,12 +164,12 @@ func (c SignedConfig) Hash() [32]byte { return Hash(LabelVersionHash, c.raw) }
 // Raw returns the config's bytes. The caller must not change them.
 func (c SignedConfig) Raw() []byte { return c.raw }
 
-// CheckTime reports whether a config that was handed out may still be applied.
+// CheckTime reports whether a config that was handed out as a link or file may still be applied.
 //
-// Only a trusted clock can refuse a config by the current date. With an untrusted one,
-// unverified is true, and the caller should check again once the time is known. A clock's lower
-// bound, if it has a Lowest method, is always reliable: a config that exceeds MaxAge by that
-// bound is refused.
+// Only a trusted clock can refuse a config by the current date. With an untrusted clock, the
+// result unverified is true, and the caller should check again once the time is known. If the
+// clock has a Lowest method, that lower bound of the date is always reliable. A config that is
+// older than MaxAge even by that bound is refused.
 func (c SignedConfig) CheckTime(clock Clock) (unverified bool, err error) {
 	if c.Handout == Pushed {
 		return false, nil // a pushed config is in force until the next one

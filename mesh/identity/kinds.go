@@ -35,7 +35,7 @@ func SignKinds(network NetworkID, device PrivateKey, p PrekeyBundle, kinds Kinds
 	return signNote(network, device, DomainKinds, kinds, Hash(LabelKindsOf, p.Raw()))
 }
 
-// ReadKinds returns the set that came with a prekey bundle. ok is false unless the device
+// ReadKinds returns the set that came with a prekey bundle. It returns false unless the device
 // signed c for that bundle.
 func ReadKinds(network NetworkID, device PublicKey, p PrekeyBundle, c Certificate) (kinds Kinds, ok bool) {
 	if !c.verifyNote(network, device, DomainKinds) || c.Key != Hash(LabelKindsOf, p.Raw()) {

@@ -31,14 +31,14 @@ func (c Certificate) verifyNote(network NetworkID, by PublicKey, d Domain) bool 
 	return c.Class == ClassFederation && split > 0 && by.Verify(d, certMessage(network, c.raw[:split]), c.raw[split:])
 }
 
-// SignSpared signs a note that exempts key from a revocation. It is needed when key has the
-// same ID as the revoked key. body is the revocation's body.
+// SignSpared signs a note that exempts a key from the revocation with the given body. The note
+// is needed when that key has the same ID as the revoked key.
 func SignSpared(network NetworkID, admin PrivateKey, body []byte, key PublicKey) (Certificate, error) {
 	return signNote(network, admin, DomainSpared, sparedBy(body), key)
 }
 
-// ReadSpared returns the key that a revocation exempts. ok is false unless c is admin's note
-// for the revocation with this body.
+// ReadSpared returns the key that a revocation exempts. It returns false unless c is the
+// admin's note for the revocation with this body.
 func ReadSpared(network NetworkID, admin PublicKey, body []byte, c Certificate) (key PublicKey, ok bool) {
 	if !c.verifyNote(network, admin, DomainSpared) || [SubjectSize]byte(c.Subject) != sparedBy(body) {
 		return key, false

@@ -12,7 +12,7 @@ const MaxVoucher = 256
 
 // A Voucher is an admin's signed statement that authenticates one generation of the network
 // secret by its hash. The secret itself is passed from node to node. It is in no signed object,
-// because revoked nodes would receive that too.
+// because revoked nodes would receive such an object too.
 type Voucher struct {
 	Generation uint32
 	Hash       [32]byte // see NetworkSecret.Hash

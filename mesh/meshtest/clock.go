@@ -5,13 +5,14 @@ import (
 	"unsafe"
 )
 
-// SetWrong returns now as a program would read it on a machine whose wall clock is wrong by
-// off. The date is shifted, but the monotonic reading still gives the true time since start.
+// SetWrong returns the given time as a program would read it on a machine whose wall clock is
+// wrong by offset. The date is shifted, but the monotonic reading still gives the true time
+// since start.
 //
 // It uses unsafe, because times in a testing/synctest bubble have no monotonic reading, and
 // package time cannot create one.
-func SetWrong(now, start time.Time, off time.Duration) time.Time {
-	shown := now.Add(off).Round(0)
+func SetWrong(now, start time.Time, offset time.Duration) time.Time {
+	shown := now.Add(offset).Round(0)
 	const hasMonotonic, secondsAt = 1 << 63, 30
 	wall := uint64(hasMonotonic) | uint64(shown.Unix()-since1885)<<secondsAt | uint64(shown.Nanosecond())
 	parts := (*struct {

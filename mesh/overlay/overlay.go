@@ -40,7 +40,7 @@ type Place uint64
 type Peer struct {
 	ID identity.NodeID
 	// On lists the LANs that this node shares with the peer, on which all nodes reach each
-	// other. If it is empty, the peer is at the remote site At.
+	// other. If the list is empty, the peer is at a remote site, which the field At names.
 	On []Place
 	At Place
 	// Doubt marks an unreliable peer: it does not answer, its links do not last, or its
@@ -173,14 +173,15 @@ func (c *chooser) chooseRemote(all []candidate) {
 	}
 }
 
-// next asks for a link with the first reliable successor on a ring that fits, and returns it.
-// If a doubtful peer comes before it, that peer is asked too.
-func (c *chooser) next(all []candidate, ring int, fits func(*candidate) bool) *candidate {
+// next asks for a link with the first reliable successor on a ring that the filter accepts, and
+// returns that peer. If a doubtful peer comes before it on the ring, the doubtful peer is asked
+// too.
+func (c *chooser) next(all []candidate, ring int, filter func(*candidate) bool) *candidate {
 	var sure, doubtful *candidate
 	ahead := func(s *candidate) uint64 { return s.positions[ring] - c.self[ring] }
 	for i := range all {
 		s := &all[i]
-		if !fits(s) || s.Doubt && c.asked[s.ID] {
+		if !filter(s) || s.Doubt && c.asked[s.ID] {
 			continue
 		}
 		best := &sure

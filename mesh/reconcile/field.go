@@ -16,7 +16,7 @@ func newTable(a uint64) table {
 	return table{0, a, b, b ^ a, c, c ^ a, c ^ b, c ^ b ^ a, d, d ^ a, d ^ b, d ^ b ^ a, d ^ c, d ^ c ^ a, d ^ c ^ b, d ^ c ^ b ^ a}
 }
 
-// double returns a times x.
+// double multiplies a field element by x.
 func double(a uint64) uint64 { return a<<1 ^ -(a>>63)&0x1b }
 
 // times multiplies the table's element by b. It accumulates the partial products in 128 bits,
@@ -62,7 +62,7 @@ func mul(a, b uint64) uint64 {
 	return t.times(b)
 }
 
-// square returns a squared: it inserts a zero after each bit, and reduces.
+// square squares a field element: it inserts a zero after each bit, and reduces.
 func square(a uint64) uint64 {
 	low, high := spread(uint32(a)), spread(uint32(a>>32))
 	return reduce(high^high>>61^high>>60, low)
@@ -151,8 +151,8 @@ func gcd(a, b poly) poly {
 	return a
 }
 
-// roots returns the roots of a monic polynomial. ok is false unless it is a product of distinct
-// factors z - x.
+// roots returns the roots of a monic polynomial. It returns false unless the polynomial is a
+// product of distinct factors z - x.
 func (p poly) roots() (list []uint64, ok bool) {
 	if p.degree() <= 0 {
 		return nil, true
@@ -175,8 +175,8 @@ type traces struct {
 }
 
 // newTraces squares z 64 times modulo m. The result is z only if m is a product of distinct
-// factors z - x, because z^(2^64) - z is the product of all such factors. ok reports whether it
-// is.
+// factors z - x, because z^(2^64) - z is the product of all such factors. newTraces returns
+// false if m is no such product.
 func newTraces(m poly) (t *traces, ok bool) {
 	n := m.degree()
 	low, high := (n+1)/2, n/2         // the numbers of terms whose squares are below z^n, and are not
@@ -208,6 +208,7 @@ func newTraces(m poly) (t *traces, ok bool) {
 	return t, len(z.trim()) == 0
 }
 
+// of returns the trace polynomial Tr(2^bit * z), and computes it on first use.
 func (t *traces) of(bit int) poly {
 	for len(t.byBit) <= bit {
 		sum, factor := make(poly, len(t.powers)), uint64(1)<<len(t.byBit)

@@ -22,7 +22,7 @@ func (d *event) before(e *event) bool { return d.at < e.at || d.at == e.at && d.
 // Now returns the virtual time since the start.
 func (c *Clock) Now() time.Duration { return c.now }
 
-// After schedules run for when d has passed.
+// After schedules a function to run when d has passed.
 func (c *Clock) After(d time.Duration, run func()) {
 	c.order++
 	c.heap = append(c.heap, event{c.now + max(d, 0), c.order, run})
@@ -40,11 +40,11 @@ func (c *Clock) After(d time.Duration, run func()) {
 // heapArity keeps the heap shallow, so that each event touches fewer cache lines.
 const heapArity = 4
 
-// Next runs the next event and returns true. If no event is due by end, it advances the time to
-// end and returns false.
-func (c *Clock) Next(end time.Duration) bool {
-	if len(c.heap) == 0 || c.heap[0].at > end {
-		c.now = max(c.now, end)
+// Next runs the next event and returns true. If no event is due by the deadline, it advances
+// the time to the deadline and returns false.
+func (c *Clock) Next(deadline time.Duration) bool {
+	if len(c.heap) == 0 || c.heap[0].at > deadline {
+		c.now = max(c.now, deadline)
 		return false
 	}
 	first := c.heap[0]

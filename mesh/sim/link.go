@@ -38,14 +38,14 @@ type End struct {
 	Peer *End
 	ID   mesh.LinkID
 
-	boot   int // Node.Boots when the link began
-	radio  *radio
-	queue  fifo[mesh.Send]
-	flying fifo[[]byte] // frames in transit to this end, in order
-	land   func()       // hear, bound once to avoid allocations
-	taker  func([]byte) // take, likewise
-	opened bool
-	down   bool // the node knows that the link has ended
+	boot        int // Node.Boots when the link began
+	radio       *radio
+	queue       fifo[mesh.Send]
+	flying      fifo[[]byte] // frames in transit to this end, in order
+	deliverFunc func()       // the method End.hear, bound once to avoid allocations
+	takeFunc    func([]byte) // the method End.take, bound once likewise
+	opened      bool         // the node has been told that the link is up
+	down        bool         // the node knows that the link has ended
 }
 
 // Connect creates a link between two running nodes.
@@ -57,7 +57,7 @@ func (w *World) Connect(a, b *Node, m Medium) *Link {
 		if e.radio == nil {
 			e.radio = newRadio(w)
 		}
-		e.land, e.taker = e.hear, e.take
+		e.deliverFunc, e.takeFunc = e.hear, e.take
 		l.Ends[i] = e
 		n.ends = append(n.ends, e)
 	}
@@ -84,8 +84,8 @@ func (e *End) open() {
 	})
 }
 
-// Cut ends a link and drops the frames in transit. Its two nodes notice after the delays first
-// and second.
+// Cut ends a link and drops the frames in transit. Each of its two nodes notices after its own
+// delay, given in the order of Ends.
 func (l *Link) Cut(first, second time.Duration) {
 	if l.Ended {
 		return
@@ -153,7 +153,7 @@ func (e *End) transmit() time.Duration {
 	}
 	air := e.Link.Medium.air(len(frame))
 	e.Peer.flying.push(frame)
-	w.After(air+e.Link.Medium.Delay, e.Peer.land)
+	w.After(air+e.Link.Medium.Delay, e.Peer.deliverFunc)
 	return air
 }
 
@@ -164,7 +164,7 @@ func (e *End) hear() {
 		return
 	}
 	if hook := e.Node.World.Hooks.Heard; hook != nil {
-		hook(e, frame, e.taker)
+		hook(e, frame, e.takeFunc)
 		return
 	}
 	e.take(frame)
@@ -191,7 +191,7 @@ type radio struct {
 	w      *World
 	ring   fifo[*End]    // the links that have frames queued
 	free   time.Duration // when the current frame ends
-	armed  bool          // a call of resume is scheduled
+	armed  bool          // a call of the function in the next field is scheduled
 	resume func()
 }
 

@@ -47,10 +47,10 @@ type Letter struct {
 
 	// A message to a room has one Letter for each reader.
 	room       *room
-	first      *Letter   // the one that is actually sent
-	others     []*Letter // in the first: the letters of the other readers
-	unanswered int       // in the first: readers whose receipt the author lacks
-	answered   bool
+	first      *Letter   // the letter that is actually sent
+	others     []*Letter // in the letter that is sent: the letters of the other readers
+	unanswered int       // in the letter that is sent: the number of readers whose receipt the author lacks
+	answered   bool      // the author has this reader's receipt
 }
 
 // A parcel is a bundle with the key that purges it, which deletes it from all nodes.

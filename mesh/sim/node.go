@@ -40,8 +40,8 @@ type Node struct {
 	blobOps      []mesh.Output
 	writingBlobs bool
 	alarm        mesh.Time     // when the agent wants to be woken
-	armed        time.Duration // world time of the scheduled call of wake; 0 if none
-	ring         func()        // wake, bound once
+	armed        time.Duration // world time of the scheduled call of Node.wake; 0 if none
+	wakeFunc     func()        // the method Node.wake, bound once to avoid allocations
 	replies      map[uint64]func(error)
 	reqs         uint64
 }
@@ -56,7 +56,7 @@ func (w *World) AddNode() *Node {
 		n.ID[j] = byte(r.Uint32())
 	}
 	n.Store.Share = w.shared.keep
-	n.ring = n.wake
+	n.wakeFunc = n.wake
 	w.Nodes = append(w.Nodes, n)
 	return n
 }
@@ -139,10 +139,11 @@ func (n *Node) Time() mesh.Time {
 	return n.base + mesh.Time(up+up/1_000_000*n.Drift)
 }
 
-// Off cuts the node's power. Commits in progress are stored if written is true, and lost
-// otherwise. The agent learns of neither. The caller must cut the node's links.
-func (n *Node) Off(written bool) {
-	if n.writing && written {
+// Off cuts the node's power. Commits in progress are stored if keepCommits is true, and lost
+// otherwise. The agent is not told the result in either case. The caller must cut the node's
+// links.
+func (n *Node) Off(keepCommits bool) {
+	if n.writing && keepCommits {
 		n.apply()
 	}
 	n.Machine = nil
@@ -173,8 +174,8 @@ func (n *Node) Call(in func(req uint64) mesh.Input, done func(error)) {
 	n.Step(in(n.reqs))
 }
 
-// Submit submits a local bundle to the agent. file is the blob to which the bundle refers, or
-// nil. done receives the result.
+// Submit submits a local bundle to the agent. The descriptor names the blob to which the bundle
+// refers, or is nil. The callback receives the result.
 func (n *Node) Submit(b bundle.Bundle, file *blob.Descriptor, o mesh.SubmitOptions, done func(error)) bundle.ID {
 	hash := n.World.shared.payload(b.Payload)
 	id, want := b.ID(), n.World.Hooks.Want
@@ -195,7 +196,7 @@ func (n *Node) PutFile(data []byte) blob.Descriptor {
 	return n.Store.PutBlob(data)
 }
 
-// Later calls run after d, unless the node has been switched off by then.
+// Later calls the function after d, unless the node has been switched off by then.
 func (n *Node) Later(d time.Duration, run func()) {
 	boot := n.Boots
 	n.World.After(d, func() {
@@ -266,8 +267,8 @@ func (n *Node) judge(payload []byte) mesh.Judgement {
 	return n.World.Hooks.Judge(n, payload)
 }
 
-// setAlarm records when to wake the agent. If an earlier wake is already scheduled, that one
-// reschedules itself.
+// setAlarm records when to wake the agent. If an earlier call of Node.wake is already
+// scheduled, that call schedules the later one.
 func (n *Node) setAlarm(at mesh.Time) {
 	n.alarm = at
 	wait := time.Duration(max(0, at-n.Time()))
@@ -276,7 +277,7 @@ func (n *Node) setAlarm(at mesh.Time) {
 	}
 	if due := n.World.now + wait; n.armed == 0 || due < n.armed {
 		n.armed = due
-		n.World.After(wait, n.ring)
+		n.World.After(wait, n.wakeFunc)
 	}
 }
 

@@ -152,7 +152,7 @@ func (p *player) applyEvent(t contactEvent) {
 	p.links[t.contact] = l
 }
 
-// hangup reconnects after redial, if the contact still lasts.
+// hangup reconnects two nodes after the redial delay, if their contact still lasts.
 func (p *player) hangup(e *End, _ string) {
 	l := e.Link
 	p.After(redial, func() {

@@ -31,11 +31,11 @@ type room struct {
 }
 
 // A readerState holds the letters that one member has read in a room.
-type readerState struct {
-	has     []*Letter
-	authors map[int]bool
-	owes    bool    // a receipt is scheduled
-	last    *parcel // the previous receipt
+type readerState struct { // the letters read so far
+	read             []*Letter
+	authors          map[int]bool
+	receiptScheduled bool    // a receipt is scheduled
+	last             *parcel // the previous receipt
 }
 
 // LetterToRoom prepares a message to the other members of a room. It returns one letter for
@@ -80,7 +80,7 @@ func (r *room) tagAt(at time.Duration) identity.Tag {
 	return r.tags[min(max(at/(24*time.Hour), 0), roomTags-1)]
 }
 
-// others returns the IDs of all members but n.
+// others returns the IDs of all members except n.
 func (r *room) others(n *Node) []identity.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.near), func(id identity.NodeID) bool { return id == n.ID })
 }
@@ -91,10 +91,10 @@ func (m *Mail) queueReceipt(n *Node, l *Letter) {
 	if l.Size > longestText {
 		rd = &l.room.readers[n.Index][1]
 	}
-	rd.has = append(rd.has, l)
+	rd.read = append(rd.read, l)
 	rd.authors[l.From] = true
-	if !rd.owes {
-		rd.owes = true
+	if !rd.receiptScheduled {
+		rd.receiptScheduled = true
 		n.Later(receiptDelay, func() { m.sendReceipt(n, l.room, rd) })
 	}
 }
@@ -106,12 +106,12 @@ func (m *Mail) sendReceipt(n *Node, r *room, rd *readerState) {
 	payload := make([]byte, receiptBytes+receiptChain*len(rd.authors))
 	copy(payload, p.key[:])
 	p.wrap(bundle.Header{Tag: r.tagAt(m.w.now), Kind: bundle.KindMessage, Precedence: bundle.Priority, Lifetime: receiptLife}, payload)
-	m.receipts[p.bundle.ID()] = rd.has
+	m.receipts[p.bundle.ID()] = rd.read
 	n.Submit(p.bundle, nil, mesh.SubmitOptions{Near: r.others(n)}, func(error) {})
 	if rd.last != nil {
 		rd.last.purge(n)
 	}
-	rd.owes, rd.last = false, p
+	rd.receiptScheduled, rd.last = false, p
 }
 
 // receivedReceipt processes a receipt at node n, and purges n's messages that all readers have

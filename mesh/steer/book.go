@@ -19,8 +19,8 @@ var ErrFull = errors.New("1,024 files on this node have a rule already: resume o
 // An Entry holds the transfer restrictions of one file on a node.
 type Entry struct {
 	Rule   Rule    // set on this node
-	Passed Way     // the restriction received with the file, which applies when passing it on
-	By     [8]byte // start of the ID of the neighbour that sent Passed
+	Passed Way     // the allowed kinds of link, as received with the file; they apply when passing it on
+	By     [8]byte // first bytes of the ID of the neighbour that sent that restriction
 	Until  uint32  // node time in seconds after which the entry is dropped if its file is absent
 }
 
@@ -28,9 +28,9 @@ type Entry struct {
 type Book map[blob.Root]Entry
 
 // Put sets a file's entry, or deletes it if e restricts nothing. Adding an entry also drops
-// stale ones, for which lives reports that the file is gone. Restrictions from neighbours may
-// fill at most half of the book.
-func (b Book) Put(root blob.Root, e Entry, now uint32, lives func(blob.Root) bool) error {
+// stale entries, for which fileExists returns false. Restrictions from neighbours may fill at
+// most half of the book.
+func (b Book) Put(root blob.Root, e Entry, now uint32, fileExists func(blob.Root) bool) error {
 	if e.Rule == (Rule{}) && e.Passed == AnyWay {
 		delete(b, root)
 		return nil
@@ -41,7 +41,7 @@ func (b Book) Put(root blob.Root, e Entry, now uint32, lives func(blob.Root) boo
 	}
 	if _, known := b[root]; !known {
 		full := len(b) >= room
-		maps.DeleteFunc(b, func(r blob.Root, e Entry) bool { return (full || e.Until < now) && !lives(r) })
+		maps.DeleteFunc(b, func(r blob.Root, e Entry) bool { return (full || e.Until < now) && !fileExists(r) })
 		if len(b) >= room {
 			return ErrFull
 		}

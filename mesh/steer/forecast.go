@@ -30,7 +30,7 @@ type Forecast struct {
 	Seen     int           // past contacts on which the estimate rests
 }
 
-// Forecast estimates the arrival. ok is false if there is no contact or rate to go by.
+// Forecast estimates the arrival. It returns false if there is no contact or rate to go by.
 //
 // Future contacts are assumed to have the average length and spacing of past ones. The present
 // contact is assumed to last indefinitely if it is the first, or already longer than all

@@ -12,13 +12,14 @@ const (
 	maxOffset  = 14 * 60
 )
 
-// Hours is a daily time window, from From until To, in minutes after midnight. It may span
-// midnight. Offset is the zone's minutes ahead of UTC. The zero value is the whole day.
+// Hours is a daily time window. From is its start and To its end, in minutes after midnight. It
+// may span midnight. Offset is the zone's minutes ahead of UTC. The zero value is the whole
+// day.
 type Hours struct{ From, To, Offset int16 }
 
 var errHours = errors.New("hours are two different times of day, such as 22:00-06:00, 22:00-06:00Z or 22:00-06:00+02:00, or the word always")
 
-// ParseHours parses the result of String. Hours without a zone are in now's zone.
+// ParseHours parses the result of String. Hours without a zone are in the zone of the given time.
 func ParseHours(s string, now time.Time) (Hours, error) {
 	if s == "" || s == "always" {
 		return Hours{}, nil
@@ -86,22 +87,23 @@ func Minute(t time.Time) int { return t.UTC().Hour()*60 + t.UTC().Minute() }
 
 func inDay(minutes int) int { return (minutes%dayMinutes + dayMinutes) % dayMinutes }
 
-// since returns the minutes since the window last opened, and length the minutes for which it
-// is open.
+// since returns the minutes since the window last opened. The method length returns the minutes
+// for which it is open.
 func (h Hours) since(minute int) int { return inDay(minute + int(h.Offset) - int(h.From)) }
 func (h Hours) length() int          { return inDay(int(h.To) - int(h.From)) }
 
 // Open reports whether a minute of the day in UTC is within the hours.
 func (h Hours) Open(minute int) bool { return h.Always() || h.since(minute) < h.length() }
 
-// Span returns how long it takes, from now, until the window has been open for a total of need.
-func (h Hours) Span(now time.Time, need time.Duration) time.Duration {
-	if h.Always() || need <= 0 {
-		return need
+// Span returns how long it takes, from the given time, until the window has been open for a
+// total of openTime.
+func (h Hours) Span(now time.Time, openTime time.Duration) time.Duration {
+	if h.Always() || openTime <= 0 {
+		return openTime
 	}
 	since := time.Duration(h.since(Minute(now)))*time.Minute + time.Duration(now.Second())*time.Second
 	open := time.Duration(h.length()) * time.Minute
-	need += min(since, open) // count from when the window last opened
-	days := (need - 1) / open
-	return min(days, maxDays)*day + need - days*open - since
+	openTime += min(since, open) // count from when the window last opened
+	days := (openTime - 1) / open
+	return min(days, maxDays)*day + openTime - days*open - since
 }

@@ -66,7 +66,7 @@ func (r Rule) Allows(m Medium, minute int) bool {
 	return r.State == Going && r.Way.Takes(m) && (m == Stick || r.Hours.Open(minute))
 }
 
-// A Change sets the fields of a Rule for which it is not nil.
+// A Change updates a Rule. A nil field leaves the rule's field unchanged.
 type Change struct {
 	State *State
 	Way   *Way

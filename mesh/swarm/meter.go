@@ -12,7 +12,7 @@ const (
 // The zero value is ready to use.
 type Meter struct {
 	old, mid, last sample // start of the measured interval, its next start, and the latest sample
-	on             bool
+	measuring      bool   // a measurement is running
 	rate           uint64
 }
 
@@ -21,13 +21,13 @@ type sample struct {
 	bytes uint64
 }
 
-// Note records that the transfer has reached a total of bytes.
+// Note records the total number of bytes that the transfer has reached.
 func (m *Meter) Note(now time.Duration, bytes uint64) {
 	at := sample{now, max(bytes, m.last.bytes)}
 	if !m.Moving(now) {
 		m.old = at
 		m.mid = at
-		m.on = true
+		m.measuring = true
 	}
 	if now-m.mid.at >= meterSpan {
 		m.old, m.mid = m.mid, at
@@ -39,10 +39,10 @@ func (m *Meter) Note(now time.Duration, bytes uint64) {
 }
 
 // Stop excludes the time until the next Note from the rate.
-func (m *Meter) Stop() { m.on = false }
+func (m *Meter) Stop() { m.measuring = false }
 
 // Moving reports whether there was progress in the last minute.
-func (m *Meter) Moving(now time.Duration) bool { return m.on && now-m.last.at < meterPause }
+func (m *Meter) Moving(now time.Duration) bool { return m.measuring && now-m.last.at < meterPause }
 
 // Last returns the time of the latest progress, or 0.
 func (m *Meter) Last() time.Duration { return m.last.at }

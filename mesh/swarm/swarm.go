@@ -22,20 +22,20 @@ func (r Rank) Compare(other Rank) int {
 	return cmp.Or(cmp.Compare(other.Precedence, r.Precedence), cmp.Compare(r.Length, other.Length))
 }
 
-// Run returns the first range of leaves, within one group, that the neighbour has (there) and
-// this node lacks (here). It skips groups that are taken and leaves that are coming. first ==
-// end if none is left.
-func Run(here, there *blob.Bitmap, taken func(group int) bool, coming func(leaf int) bool) (first, end int) {
-	for i := here.NextOnlyIn(there, 0); i < here.Len(); i = here.NextOnlyIn(there, i) {
+// Run returns the first range of leaves, within one group, that the neighbour has and this node
+// lacks. It skips the groups for which groupTaken returns true, and the leaves for which
+// leafComing does. The range is empty (both results are equal) if no such leaf remains.
+func Run(ours, theirs *blob.Bitmap, groupTaken func(group int) bool, leafComing func(leaf int) bool) (first, end int) {
+	for i := ours.NextOnlyIn(theirs, 0); i < ours.Len(); i = ours.NextOnlyIn(theirs, i) {
 		group := i / blob.GroupLeaves
-		limit := min((group+1)*blob.GroupLeaves, here.Len())
+		limit := min((group+1)*blob.GroupLeaves, ours.Len())
 		switch {
-		case taken(group):
+		case groupTaken(group):
 			i = limit
-		case coming(i):
+		case leafComing(i):
 			i++
 		default:
-			for end = i + 1; end < limit && !here.Has(end) && there.Has(end) && !coming(end); {
+			for end = i + 1; end < limit && !ours.Has(end) && theirs.Has(end) && !leafComing(end); {
 				end++
 			}
 			return i, end
@@ -55,12 +55,13 @@ type Name [8]byte
 type Given map[int]groupTakers
 
 type groupTakers struct {
-	takers []Name // the latest comes last
-	told   []Name // requesters that were already referred to these takers
+	takers []Name // neighbours that were sent the group; the latest comes last
+	told   []Name // requesters that were already referred to those neighbours
 }
 
-// Refer returns the neighbours from which asker can get a group. It returns nil, so that this
-// node serves the request, if asker is itself one of them or was already referred once.
+// Refer returns the neighbours from which a requester can get a group. It returns nil, so that
+// this node serves the request, if the requester is itself one of them or was already referred
+// once.
 func (g Given) Refer(group int, asker Name) []Name {
 	x, ok := g[group]
 	if !ok || slices.Contains(x.takers, asker) || slices.Contains(x.told, asker) {

@@ -15,19 +15,19 @@ const (
 
 // Fast is the flow-control window for file chunks on a LAN. It grows while acknowledgements are
 // quick and shrinks when they are slow, so that urgent messages never wait behind much data.
-type Fast struct{ more int }
+type Fast struct{ extraBytes int }
 
 // Bytes returns the number of bytes that may be in flight.
-func (f Fast) Bytes() int { return minFast + f.more }
+func (f Fast) Bytes() int { return minFast + f.extraBytes }
 
-// Acknowledged adjusts the window for bytes that were acknowledged after took. The window grows
-// only if at least half of it is in use.
+// Acknowledged adjusts the window for an acknowledgement of some bytes, which took the given
+// time. The window grows only if at least half of it is in use.
 func (f *Fast) Acknowledged(bytes, inFlight int, took time.Duration) {
 	switch {
 	case took > 2*quick:
-		f.more = max(f.more-bytes, 0)
+		f.extraBytes = max(f.extraBytes-bytes, 0)
 	case took < quick && inFlight >= f.Bytes()/2:
-		f.more = min(f.more+bytes, maxFast-minFast)
+		f.extraBytes = min(f.extraBytes+bytes, maxFast-minFast)
 	}
 }
 

@@ -63,8 +63,8 @@ func (s *Seal) Seal(dst []byte, number uint64, items []byte) []byte {
 	return s.out.Seal(binary.BigEndian.AppendUint16(dst, uint16(number)), s.nonce[:], items, nil)
 }
 
-// Open decrypts a datagram. It reconstructs the packet number from its low 16 bits and highest,
-// the highest number received so far.
+// Open decrypts a datagram. A datagram carries only the low 16 bits of its packet number. Open
+// reconstructs the rest from the highest number received so far.
 func (s *Seal) Open(highest uint64, sealed []byte) (number uint64, items []byte, ok bool) {
 	if s.in == nil || len(sealed) < SealOverhead {
 		return 0, nil, false

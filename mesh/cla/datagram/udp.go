@@ -15,13 +15,14 @@ import (
 	"outrider/mesh/egress"
 )
 
-// A Link is the mesh link to whose neighbour a Lane leads.
+// A Link is the mesh link beside which a Lane is opened. Both lead to the same neighbour.
 type Link interface{ Info() cla.Info }
 
 // Lanes opens datagram paths alongside links.
 type Lanes interface {
-	// Open opens a Lane to a link's neighbour. hear receives each datagram and must not retain
-	// it. It returns true if the datagram was authentic and the newest so far.
+	// Open opens a Lane to a link's neighbour. The callback hear receives each datagram and
+	// must not retain it. The callback returns true if the datagram was authentic and the
+	// newest so far.
 	Open(to Link, hear func(sealed []byte) bool) (Lane, error)
 }
 
@@ -189,7 +190,8 @@ func (l *udpLane) Close() {
 		l.udp.closeUnused(l.socket)
 		return
 	}
-	// Under radio silence the peer is not told, and a closed port would answer it with ICMP.
+	// Under radio silence the peer is not told that the lane has closed, and may keep sending.
+	// A closed port would answer with ICMP, so the socket stays open for a while.
 	time.AfterFunc(10*time.Minute, func() {
 		l.udp.mu.Lock()
 		defer l.udp.mu.Unlock()

@@ -31,10 +31,10 @@ func (r *Reader) Fixed(n int) (v uint64) {
 	return v
 }
 
-// Num reads a uvarint that must not exceed most.
-func (r *Reader) Num(most uint64) uint64 {
+// Num reads a uvarint that must not exceed limit.
+func (r *Reader) Num(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.Rest)
-	if n <= 0 || v > most {
+	if n <= 0 || v > limit {
 		r.Rest, r.Bad = nil, true
 		return 0
 	}
@@ -45,13 +45,13 @@ func (r *Reader) Num(most uint64) uint64 {
 // More reports whether unread bytes remain.
 func (r *Reader) More() bool { return len(r.Rest) > 0 }
 
-// Nearest returns the number closest to near whose low 16 bits are low.
-func Nearest(near uint64, low uint16) uint64 {
-	d := int64(int16(low - uint16(near)))
-	if int64(near)+d < 0 {
+// Nearest returns the number that has the given low 16 bits and is closest to reference.
+func Nearest(reference uint64, low uint16) uint64 {
+	d := int64(int16(low - uint16(reference)))
+	if int64(reference)+d < 0 {
 		return uint64(low)
 	}
-	return near + uint64(d)
+	return reference + uint64(d)
 }
 
 // Span is the size of a Window, in packet numbers.

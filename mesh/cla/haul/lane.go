@@ -41,7 +41,7 @@ type lane struct {
 	suspendedUntil time.Duration // the lane is suspended until this time
 	trials         int           // probes left to send
 	trial          uint64        // packet number of the last probe
-	trialAt        time.Duration
+	trialAt        time.Duration // when the last probe was sent
 
 	buf, sealed []byte
 }
@@ -63,7 +63,7 @@ func (l *Link) probeIfLossy(now time.Duration) {
 	l.pump(now)
 }
 
-// offer opens the lane, and sends a HELLO with its port, index and key.
+// offer opens the lane, and sends a HELLO control frame with the lane's port, index and key.
 func (l *Link) offer(now time.Duration) {
 	var port, index uint16
 	if lane, err := l.lanes.Open(l.Link, l.hear); err == nil {
@@ -163,7 +163,7 @@ func (l *Link) markWorking(now time.Duration) {
 }
 
 // pump sends the segments, probes and acknowledgements that are due, and sets the timer for the
-// next. The caller holds l.mu.
+// next one. The caller holds l.mu.
 func (l *Link) pump(now time.Duration) {
 	n, next := &l.lane, never
 	if !n.seal.Ready() || l.ctx.Err() != nil {

@@ -38,7 +38,8 @@ const (
 )
 
 // A Link wraps a cla.Link and adds a lane, a UDP path that carries its frames while the
-// underlying link is lossy. It implements cla.Link and cla.Hauler.
+// underlying link is lossy. On the lane, frames form a byte stream that is cut into segments.
+// Link implements cla.Link and cla.Hauler.
 type Link struct {
 	cla.Link
 	lanes datagram.Lanes
@@ -59,7 +60,7 @@ type Link struct {
 	in         receiver
 	control    [][]byte      // control frames queued for the underlying link, ahead of all others
 	posting    bool          // writeControl is running
-	plain      uint64        // frames sent on the underlying link since the last one in the stream
+	plain      uint64        // frames sent on the underlying link since a frame was last put into the stream
 	written    time.Duration // time of the last write to the underlying link
 	waiting    []byte        // a frame from the underlying link that Recv has not returned yet
 	err        error         // the error that ended the underlying link
@@ -77,13 +78,13 @@ func New(link cla.Link, lanes datagram.Lanes) *Link {
 
 func (l *Link) now() time.Duration { return time.Since(l.start) }
 
-// wake resumes all callers of wait. Both are called with l.mu held, which wait releases while
-// it blocks.
+// wake resumes all goroutines that are blocked in Link.wait. The caller holds l.mu.
 func (l *Link) wake() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
+// wait blocks until the next call of Link.wake. The caller holds l.mu, which is released meanwhile.
 func (l *Link) wait(ctx context.Context) error {
 	changed := l.changed
 	l.mu.Unlock()
@@ -106,7 +107,7 @@ func (l *Link) Counters() (tx, rx uint64) {
 	return tx + l.tx, rx + l.rx
 }
 
-// Hauling implements cla.Hauler.
+// Hauling implements cla.Hauler: it reports whether frames currently use the lane.
 func (l *Link) Hauling() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,7 +121,8 @@ func (l *Link) hauling(now time.Duration) bool { return !l.out.empty() || now < 
 // Send implements cla.Link. It refuses a frame that starts with 0x1e, which no mesh frame does.
 func (l *Link) Send(ctx context.Context, frame []byte) error { return l.send(ctx, frame, false) }
 
-// Later implements cla.Hauler.
+// Later implements cla.Hauler. It is like Send, but frames from Send may overtake this one on
+// the lane.
 func (l *Link) Later(ctx context.Context, frame []byte) error { return l.send(ctx, frame, true) }
 
 func (l *Link) send(ctx context.Context, frame []byte, later bool) error {
@@ -157,10 +159,12 @@ func (l *Link) send(ctx context.Context, frame []byte, later bool) error {
 	return nil
 }
 
+// framed returns the size of a frame with its length prefix.
 func framed(frame []byte) uint64 {
 	return uint64(len(frame) + len(binary.AppendUvarint(nil, uint64(len(frame)))))
 }
 
+// blocked reports whether a sender must wait before it queues a frame.
 func (l *Link) blocked(later bool) bool {
 	switch {
 	case !l.hauling(l.now()):
@@ -171,8 +175,8 @@ func (l *Link) blocked(later bool) bool {
 	return len(l.out.unsent) > maxUnsent
 }
 
-// enqueue appends a frame to the stream. It is prefixed with its length, and before that with
-// the number of frames on the underlying link that precede it.
+// enqueue appends a frame to the stream. The frame gets two prefixes: the number of frames sent
+// on the underlying link since the previous frame in the stream, and then its length.
 func (l *Link) enqueue(frame []byte) {
 	l.out.unsent = append(binary.AppendUvarint(binary.AppendUvarint(l.out.unsent, l.plain), uint64(len(frame))), frame...)
 	l.plain = 0

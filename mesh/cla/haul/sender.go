@@ -34,8 +34,8 @@ type sender struct {
 	busyUntil               time.Duration // when the bottleneck's queue is expected to be empty
 	minRTT                  time.Duration // minimum round-trip time
 	smoothRTT, rttDeviation time.Duration // smoothed round-trip time, and its mean deviation
-	span                    span
-	filled                  bool // queueing delay has been observed, which ends the rate's doubling
+	span                    span          // the current measurement
+	filled                  bool          // queueing delay has been observed, which ends the rate's doubling
 
 	progress time.Duration // when a segment last arrived, or the first was sent
 	probes   int           // packets sent after a timeout since the last acknowledgement
@@ -49,7 +49,7 @@ type segment struct {
 }
 
 type packet struct {
-	number uint64
+	number uint64        // the packet number
 	at     time.Duration // when it was sent
 	bytes  int64         // sender.bytes, including this packet
 	idle   bool          // the queue had emptied for lack of data
@@ -90,7 +90,8 @@ func (s *sender) due() time.Duration {
 }
 
 // next picks the segment to send in the packet with the given number: a lost one, else a new
-// one, else the oldest in flight. ask reports whether to request an immediate acknowledgement.
+// one, else the oldest in flight. The last result says whether to request an immediate
+// acknowledgement.
 func (s *sender) next(now time.Duration, number uint64) (seq uint16, data []byte, ask bool) {
 	if len(s.flying) == 0 {
 		s.progress = now
@@ -136,10 +137,11 @@ func (s *sender) oldest() (at int) {
 	return at
 }
 
-// acknowledged processes the acknowledgement of packet number. All segments before next have
-// arrived, and the bitmap selective marks those that arrived after it.
-func (s *sender) acknowledged(now time.Duration, number uint64, next uint16, selective uint64) {
-	done := int(next - s.first)
+// acknowledged processes the acknowledgement of the packet with the given number. All segments
+// before firstMissing have arrived, and the bitmap selective marks the later ones that have
+// arrived.
+func (s *sender) acknowledged(now time.Duration, number uint64, firstMissing uint16, selective uint64) {
+	done := int(firstMissing - s.first)
 	if done > len(s.flying) {
 		return
 	}
@@ -157,7 +159,7 @@ func (s *sender) acknowledged(now time.Duration, number uint64, next uint16, sel
 			s.span.missed++
 		}
 	}
-	s.flying, s.first = slices.Delete(s.flying, 0, done), next
+	s.flying, s.first = slices.Delete(s.flying, 0, done), firstMissing
 	if len(s.flying) > 0 && s.flying[0].arrived { // the neighbour reported it as both arrived and missing
 		s.flying[0].arrived, s.flying[0].lost = false, true
 	}
@@ -228,16 +230,16 @@ func (s *sender) patience() time.Duration {
 	return max(4*time.Second, 10*s.smoothRTT, 20*s.transmitTime(int64(s.size)))
 }
 
-// drain passes all undelivered segments to each, and empties the sender.
-func (s *sender) drain(each func(seq uint16, data []byte)) {
+// drain calls send for every undelivered segment, and empties the sender.
+func (s *sender) drain(send func(seq uint16, data []byte)) {
 	for _, g := range s.flying {
 		if !g.arrived {
-			each(s.first, g.data)
+			send(s.first, g.data)
 		}
 		s.first++
 	}
 	for data := range slices.Chunk(s.unsent, s.size) {
-		each(s.first, data)
+		send(s.first, data)
 		s.first++
 	}
 	s.flying = nil

@@ -18,13 +18,14 @@ type outLanes struct {
 	writing atomic.Pointer[lane] // the lane being written to, so that finish can interrupt the write
 	busy    bool                 // a lane is being opened, is in use, or has just failed
 	broken  bool                 // a record was written partly, which ends the link
-	since   time.Time
-	bytes   int // bulk bytes sent since that time
+	since   time.Time            // start of the period in which bulk bytes are counted
+	bytes   int                  // bulk bytes sent since that time
 }
 
 var _ cla.Batcher = (*link)(nil)
 
-// Hold implements cla.Batcher. Without a lane it is the same as Send.
+// Hold implements cla.Batcher: it may buffer the frame until Flush. Without a lane it is the
+// same as Send.
 func (k *link) Hold(ctx context.Context, frame []byte) error { return k.send(ctx, frame, true) }
 
 // Flush implements cla.Batcher.
@@ -215,7 +216,7 @@ type frameReader struct {
 	lane *lane
 }
 
-// next returns io.EOF when the stream has ended between two frames.
+// next reads one frame. It returns io.EOF when the stream has ended between two frames.
 func (r *frameReader) next() ([]byte, error) {
 	for {
 		if r.lane != nil {

@@ -35,8 +35,8 @@ type handover struct {
 	log      *slog.Logger
 }
 
-// Spread offers this node's secrets to all linked neighbours again, since one may have become
-// available to give. It does not block.
+// Spread offers this node's secrets to all linked neighbours again. Call it when the node may
+// have a new secret to give. It does not block.
 func (l *Layer) Spread() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,7 +72,8 @@ func (h *handing) begin() bool {
 	return true
 }
 
-// done ends an exchange. It returns false if another was requested, which the caller must run.
+// done ends an exchange. It returns false if another exchange was requested, which the caller
+// must then run.
 func (h *handing) done() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -89,7 +90,8 @@ func (h *handing) compare(ours, theirs []byte) {
 	}
 }
 
-// peerHolds reports whether the peer last described its secrets as ours.
+// peerHolds reports whether the given description of this node's secrets is the one that both
+// ends last had in common.
 func (h *handing) peerHolds(ours []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -108,8 +110,8 @@ func (h *handover) with(c *conn) {
 	}
 }
 
-// exchange runs one exchange on a new stream. An older peer refuses the protocol with "na",
-// which ends it.
+// exchange runs one exchange on a new stream. An older peer refuses the protocol with the reply
+// "na" (not available), which ends the exchange.
 func (h *handover) exchange(c *conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.profile.HelloTimeout)
 	defer cancel()
@@ -188,10 +190,11 @@ func (h *handover) answer(c *conn, s stream, r *bufio.Reader, proto string) {
 	_ = s.Close()
 }
 
-// receiveSecrets reads the secrets that this node lacked when it sent the description held.
-func (h *handover) receiveSecrets(c *conn, s stream, r *bufio.Reader, proto string, held []byte) ([]byte, error) {
+// receiveSecrets reads the secrets that this node lacks according to ours, the description that
+// it sent to the peer.
+func (h *handover) receiveSecrets(c *conn, s stream, r *bufio.Reader, proto string, ours []byte) ([]byte, error) {
 	if proto == protoSealed {
-		return takeSealed(s, r, sealInfo(c.Peer(), h.self), func() bool { return bytes.Equal(held, h.secrets.Held()) })
+		return takeSealed(s, r, sealInfo(c.Peer(), h.self), func() bool { return bytes.Equal(ours, h.secrets.Held()) })
 	}
 	return readBlock(r, maxSecret)
 }

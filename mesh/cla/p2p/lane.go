@@ -22,7 +22,8 @@ import (
 // session. The QUIC connection still authenticates the peer and detects its loss. If no lane
 // can be opened, the link continues without one. STREAMS.md has the format.
 
-// featureLane in a hello means that the node accepts lanes.
+// featureLane is a bit in the hello, the message in which a peer lists its features. It means
+// that the node accepts lanes.
 const featureLane = 1 << 18
 
 // These bits of a hello are its sender's identity.Suites, from which both ends choose the
@@ -123,7 +124,7 @@ func (n *lane) nextAAD() []byte {
 	return binary.BigEndian.AppendUint64([]byte(protoLane), n.count)
 }
 
-// writeRecord sends what is in plain.
+// writeRecord encrypts n.plain and sends it as one record.
 func (n *lane) writeRecord() error {
 	n.sealed = binary.BigEndian.AppendUint32(n.sealed[:0], uint32(len(n.plain)+identity.SealOverhead))
 	n.sealed = n.cipher.AppendSeal(n.sealed, n.plain, n.nextAAD())
@@ -132,7 +133,7 @@ func (n *lane) writeRecord() error {
 	return err
 }
 
-// readRecord fills rest. It returns io.EOF for the last record only.
+// readRecord reads and decrypts one record into n.rest. It returns io.EOF for the last record only.
 func (n *lane) readRecord() error {
 	if n.ended {
 		return io.EOF

@@ -10,13 +10,15 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file adds post-quantum encryption to the exchange of network secrets. Noise agrees its
-// keys by an elliptic curve alone, so a link that is recorded today could be decrypted by a
-// future quantum computer. A network secret outlasts the link, and reveals who writes to whom.
-// It is therefore encrypted again, to an ephemeral hybrid key (X-Wing) that the receiver
-// generates. That costs 2.4 kB, and only when there is a secret to send.
+// This file adds post-quantum encryption to the exchange of network secrets. The Noise
+// handshake of a link agrees its keys by an elliptic curve alone, so a link that is recorded
+// today could be decrypted by a future quantum computer. A network secret outlasts the link,
+// and reveals who writes to whom. The secret is therefore encrypted again, to an ephemeral
+// hybrid key (X-Wing) that the receiver generates. That costs 2.4 kB, and only when there is a
+// secret to send.
 
-// featureSealed in a hello means that the node supports this encryption.
+// featureSealed is a bit in the hello, the message in which a peer lists its features. It means
+// that the node supports this encryption.
 const featureSealed = 1 << 16
 
 // The first byte from the sender of secrets.
@@ -37,11 +39,12 @@ func sealInfo(from, to identity.NodeID) []byte {
 	return append(append(identity.LabelSecretSeal.Prefix(), from[:]...), to[:]...)
 }
 
-// handSealed sends given, encrypted if it can contain a secret. It calls stillAllowed just
-// before it writes a secret, because the peer may have been revoked meanwhile.
-func handSealed(w io.Writer, r *bufio.Reader, given, info []byte, stillAllowed func() error) error {
-	if len(given) < secretSize {
-		_, err := w.Write(block(append([]byte{payloadPlain}, given...)))
+// handSealed sends payload, encrypted if it is long enough to contain a secret. It calls
+// stillAllowed just before it writes a secret, because the peer may have been revoked
+// meanwhile.
+func handSealed(w io.Writer, r *bufio.Reader, payload, info []byte, stillAllowed func() error) error {
+	if len(payload) < secretSize {
+		_, err := w.Write(block(append([]byte{payloadPlain}, payload...)))
 		return err
 	}
 	if _, err := w.Write(block([]byte{payloadSealed})); err != nil {
@@ -55,7 +58,7 @@ func handSealed(w io.Writer, r *bufio.Reader, given, info []byte, stillAllowed f
 	if err != nil {
 		return fmt.Errorf("key for secrets: %v: %w", err, identity.ErrMalformed)
 	}
-	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), info, given)
+	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), info, payload)
 	if err != nil {
 		return fmt.Errorf("key for secrets: %v: %w", err, identity.ErrMalformed)
 	}
@@ -70,8 +73,9 @@ func handSealed(w io.Writer, r *bufio.Reader, given, info []byte, stillAllowed f
 // that remains is sent in the next exchange, which a node starts whenever it receives a secret.
 var errTaken = errors.New("another neighbour has given it")
 
-// takeSealed is the receiving side of handSealed. It calls wanted before generating the key.
-func takeSealed(w io.Writer, r *bufio.Reader, info []byte, wanted func() bool) ([]byte, error) {
+// takeSealed is the receiving side of handSealed. Before it generates the key, it calls
+// stillWanted, and gives up if the result is false.
+func takeSealed(w io.Writer, r *bufio.Reader, info []byte, stillWanted func() bool) ([]byte, error) {
 	b, err := readBlock(r, maxSecret)
 	if err != nil {
 		return nil, err
@@ -79,7 +83,7 @@ func takeSealed(w io.Writer, r *bufio.Reader, info []byte, wanted func() bool) (
 	if b[0] == payloadPlain {
 		return b[1:], nil
 	}
-	if !wanted() {
+	if !stillWanted() {
 		return nil, errTaken
 	}
 	key, err := hpke.MLKEM768X25519().GenerateKey()

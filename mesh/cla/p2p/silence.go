@@ -17,8 +17,8 @@ import (
 type listener struct {
 	mu    sync.Mutex
 	timer *time.Timer // nil while no reply is awaited
-	heard uint64      // count of received packets at the time at
-	at    time.Time   // when the first unanswered frame was sent
+	heard uint64      // count of received packets when the first unanswered frame was sent
+	at    time.Time   // when that frame was sent
 	over  bool        // the watchdog has fired or was stopped
 }
 
@@ -40,6 +40,8 @@ func (k *link) listen() {
 	}
 }
 
+// judgeSilence runs when the watchdog's timer fires. It closes the connection if the peer has
+// stayed silent.
 func (k *link) judgeSilence() {
 	if !k.silent() {
 		return

@@ -50,16 +50,16 @@ var (
 	_ cla.Batcher = (*Link)(nil)
 )
 
-// New returns a Link over conn. If in is not nil, the Link reads from it instead of conn; pass
-// it when some of the stream is already buffered.
-func New(conn Conn, in io.Reader, peer identity.NodeID, info cla.Info) *Link {
-	if in == nil {
-		in = conn
+// New returns a Link over conn. If buffered is not nil, the Link reads from it instead of conn.
+// Pass it when some of the stream has already been read into a buffer.
+func New(conn Conn, buffered io.Reader, peer identity.NodeID, info cla.Info) *Link {
+	if buffered == nil {
+		buffered = conn
 	}
 	if c, ok := conn.(*net.UnixConn); ok {
 		_ = c.SetWriteBuffer(8 * batch) // the system may cap this
 	}
-	return &Link{conn: conn, peer: peer, info: info, in: bufio.NewReaderSize(in, max(batch, maxLengthSize+cla.MaxFrame)), closed: make(chan struct{})}
+	return &Link{conn: conn, peer: peer, info: info, in: bufio.NewReaderSize(buffered, max(batch, maxLengthSize+cla.MaxFrame)), closed: make(chan struct{})}
 }
 
 // Peer returns the peer given to New.
@@ -79,7 +79,7 @@ func (l *Link) Send(ctx context.Context, frame []byte) error {
 	return l.Flush(ctx)
 }
 
-// Hold implements cla.Batcher.
+// Hold implements cla.Batcher: it buffers the frame until Flush, or until the buffer is full.
 func (l *Link) Hold(ctx context.Context, frame []byte) error {
 	if len(frame) == 0 || len(frame) > cla.MaxFrame {
 		return cla.ErrFrameSize

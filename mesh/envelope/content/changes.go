@@ -10,7 +10,7 @@ import (
 // Changes marks a File as a delta: its blob holds only the differences from an earlier file.
 // FOLDERS.md has the format.
 type Changes struct {
-	Base  uint64    // Sent time of the earlier file's message, from the same device in the same conversation
+	Base  uint64    // timestamp of the earlier file's message, from the same device in the same conversation
 	Size  uint64    // bytes of the complete file
 	Whole blob.Root // root of the sender's complete file, which a later message may deliver
 }

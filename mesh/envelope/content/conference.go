@@ -7,7 +7,7 @@ const (
 )
 
 // A Conference holds the fields that a CallRecord has for a multi-party call. A record with the
-// status CallStarting lets its readers join, and its author is the host. Older readers see an
+// status CallStarting lets its readers join, and its author is the host. Older releases see an
 // ordinary call.
 type Conference struct {
 	Secret    []byte `cbor:"1,keyasint,omitempty"` // only with CallStarting; not a media key

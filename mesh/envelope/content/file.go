@@ -36,8 +36,8 @@ const (
 	packChaCha  = 16 // the blob is encrypted with ChaCha20-Poly1305
 )
 
-// These kinds have no body. They are capability flags that tell a sender which files a device
-// accepts.
+// These content kinds are not message types and have no body. They are capability flags that
+// tell a sender which files a device accepts.
 const (
 	KindChaCha    format.Type = 50 // identity.Suites.ChaCha
 	KindFastAES   format.Type = 51 // identity.Suites.FastAES

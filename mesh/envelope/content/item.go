@@ -11,12 +11,12 @@ import (
 )
 
 // An Item is the body of TypeItem: one version of an entry in a key-value store that the
-// members of a conversation share. Its version is the message's Sent time plus Lead.
+// members of a conversation share. Its version is the message's timestamp plus the field Lead.
 type Item struct {
 	Space    string `cbor:"1,keyasint"` // namespace
 	Key      string `cbor:"2,keyasint"`
 	Body     []byte `cbor:"3,keyasint,omitempty"` // empty if the item is deleted
-	Lead     uint64 `cbor:"4,keyasint,omitempty"`
+	Lead     uint64 `cbor:"4,keyasint,omitempty"` // added to the timestamp to give the version
 	Personal bool   `cbor:"5,keyasint,omitempty"` // each author has a separate item under this key
 }
 

@@ -49,7 +49,8 @@ const (
 	// accepts such lists.
 	KindArchiveFeed format.Type = 61
 
-	// KindFetched is the Tick.Kind for messages that a client has fetched. See ClientReport.
+	// KindFetched is the kind of receipt (Tick.Kind) for messages that a client has fetched.
+	// See ClientReport.
 	KindFetched format.Type = 28
 
 	// KindCalls means that the device accepts conferences, and calls from other nodes.

@@ -27,14 +27,15 @@ const (
 const MaxKept = 1024
 
 // A Mark is the body of TypeMark, which synchronises a flag among one user's devices. Of two
-// marks with the same kind and subject, the higher Turn wins, and then the higher Value.
+// marks with the same kind and subject, the one with the higher Turn wins. If those are equal,
+// the higher Value wins.
 type Mark struct {
 	Kind MarkKind
 	In   identity.Conversation
 	Of   *MessageName // the message, for MarkStar and MarkDelete
 	Turn uint32       // version counter
 	// Value is 0 for off and 1 for on. For MarkDecline it is the number of times that the user
-	// had been added.
+	// had been added to the declined conversation.
 	Value uint32
 	// Kept lists, for MarkBlock, the rooms to which the blocked person had already added the user.
 	Kept [][16]byte

@@ -35,8 +35,8 @@ type NeedRekey struct {
 	Prekeys []identity.PrekeyBundle // fresh prekeys of the requester
 	// Have lists the recipient's messages that the requester holds. Restored is non-zero if the
 	// requester was restored from a backup, and gives the time (see prekey.RestoredAt).
-	// Together they ask for all other messages that are still wanted. Older releases ignore
-	// both and act on the other fields.
+	// Together the two fields ask for all messages that are not listed and are still wanted.
+	// Older releases ignore both and act on the other fields.
 	Have     []format.ChainRanges `json:",omitempty"`
 	Restored uint32               `json:",omitempty"`
 }

@@ -22,8 +22,8 @@ type Saved struct {
 	File []byte `cbor:"8,keyasint,omitempty"` // the body of a TypeFile
 }
 
-// Lasting describes the original version of a Saved that is being sent again. It is zero in a
-// new version.
+// A Lasting describes the original version of a saved item that is being sent again. It is zero
+// in a new version.
 type Lasting struct {
 	Repeats uint64 `cbor:"6,keyasint,omitempty"` // the original's version, which this message keeps
 	Age     uint32 `cbor:"7,keyasint,omitempty"` // seconds since the original was written

@@ -10,7 +10,7 @@ import (
 
 // TypeShortFix is a compact encoding of a live Location and the first bytes of its Unit. It
 // saves 15 bytes, which puts the message into the next smaller padding class. The fixed layout,
-// with sizes in bytes, is followed by the note:
+// with sizes in bytes, is followed by the location's note:
 //
 //	flags (1) latitude (4) longitude (4) altitude (3) accuracy (2) ms before Sent (3) course (2) speed (2) unit (3)
 //
@@ -25,7 +25,7 @@ func append24(b []byte, v int64) []byte { return append(b, byte(v>>16), byte(v>>
 func int24(b []byte) int64              { return int64(int8(b[0]))<<16 | int64(b[1])<<8 | int64(b[2]) }
 
 // Shorten returns the TypeShortFix form of a live location. If that would lose information, it
-// returns in unchanged and false.
+// returns the message unchanged, and false.
 func Shorten(in format.Inner) (short format.Inner, ok bool) {
 	if in.Type != TypeLocation || len(in.Body) < locationSize || len(in.Beside) < unitSize {
 		return in, false

@@ -15,6 +15,7 @@ import (
 // message once, with bitmasks of the signers that have opened it, read it, received its file or
 // fetched it.
 
+// tickKinds are the kinds of ticks. A tick is one receipt in a tally.
 var tickKinds = [...]format.Type{TypeReceipt, TypeRead, TypeComplete, KindFetched}
 
 // signerMasks holds one bitmask of signers for each of tickKinds.
@@ -28,12 +29,14 @@ type wireTallies struct {
 	Fetched []uint32 `cbor:"3,keyasint,omitempty"`
 }
 
+// A wirePart lists messages that the same signers have confirmed, with the bitmasks of those signers.
 type wirePart struct {
 	_                      struct{} `cbor:",toarray"`
 	Opened, Read, Complete uint32
 	Epoch, Ranges          []byte
 }
 
+// A wireRemoval is one value of Tally.Removal, with the bitmask of the signers that report it.
 type wireRemoval struct {
 	_       struct{} `cbor:",toarray"`
 	Who     uint32

@@ -16,9 +16,11 @@ const MaxTallied = 4096
 // A Tally is the body of TypeTally: a batch of all receipts that a device owes in one large
 // room since its previous tally. A range takes about three bytes.
 type Tally struct {
-	// Ticks are sorted by kind, epoch and slot, without duplicates.
+	// Ticks are sorted by kind, epoch (key period) and slot (the sender's index among the
+	// members), without duplicates.
 	Ticks []Tick
-	// Removal is the start of the hash of the latest member removal that the device knows, or zero.
+	// Removal is the first bytes of the hash of the latest member removal that the device
+	// knows, or zero.
 	Removal [8]byte
 }
 
@@ -117,8 +119,9 @@ func ParseTally(body []byte) (t Tally, err error) {
 	return t, nil
 }
 
-// ticks decodes the list. left is the number of ranges still allowed, and is decremented.
-func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
+// ticks decodes the list. rangesLeft is the number of ranges still allowed, and is decremented
+// for each range.
+func (w wireTicks) ticks(rangesLeft *int) (out []Tick, ok bool) {
 	if len(w.Epoch) != len(format.EpochID{}) {
 		return nil, false
 	}
@@ -139,8 +142,8 @@ func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
 		}
 		from := next + n[1]
 		next = from + n[2] + 1
-		*left--
-		if *left < 0 || slot >= format.MaxMembers || next > 1<<32 {
+		*rangesLeft--
+		if *rangesLeft < 0 || slot >= format.MaxMembers || next > 1<<32 {
 			return nil, false
 		}
 		m := &out[len(out)-1]

@@ -19,13 +19,13 @@ const MaxMentions = 64
 // maxClientID is the longest Text.ClientID that a reader keeps.
 const maxClientID = 32
 
-// Text is the body of TypeText. Older readers ignore all fields but Text.
+// Text is the body of TypeText. Older releases ignore all fields except the text itself.
 type Text struct {
 	Text     string
 	Reply    *MessageName      `json:",omitempty"` // the message that this one answers, which is not quoted
 	Mentions []identity.UserID `json:",omitempty"`
 	Ask      bool              `json:",omitempty"` // readers are asked to acknowledge it
-	Again    int64             `json:",omitempty"` // Sent time of this device's earlier message that this one repeats
+	Again    int64             `json:",omitempty"` // timestamp of this device's earlier message that this one repeats
 	ClientID string            `json:",omitempty"` // opaque bytes: the id that the author's TAK client gave it
 	Verify   Verification      `json:",omitzero"`
 	Public   bool              `json:",omitempty"` // the author's node knew that the room is forwarded unencrypted

@@ -13,7 +13,7 @@ import (
 //
 //	track (1) battery (1) team and role (1: 4 bits each) then, if needed: type \n team \n role \n uid
 type Unit struct {
-	Track   uint8  // distinguishes the objects that one device reports; a position replaces the last of its track
+	Track   uint8  // distinguishes the objects that one device reports; a position replaces the previous one of its track
 	Battery uint8  // percent; 0 if unknown
 	Team    string // a colour
 	Role    string

@@ -28,11 +28,11 @@ type runDecrypter struct {
 	cipher identity.Cipher
 	leaves LeafReader
 	leaf   []byte       // reused buffer
-	tree   blob.Builder // rebuilds the Merkle root, unless leaves is Proven
+	tree   blob.Builder // rebuilds the Merkle root, unless the reader implements Proven
 }
 
-// appendRun appends the plaintext of the run that starts at leaf first. On error it returns the
-// plaintext up to the failing leaf.
+// appendRun appends the plaintext of the run that starts at the given leaf. On error it returns
+// the plaintext up to the failing leaf.
 func (o *runDecrypter) appendRun(dst []byte, first int) (_ []byte, err error) {
 	end := min(first+runLeaves, o.seal.Blob.Geometry().Leaves())
 	dst = slices.Grow(dst, (end-first)*leafPlain)
@@ -170,10 +170,11 @@ func checkPadding(b []byte) error {
 // maxWorkers is the most goroutines that verify one file.
 const maxWorkers = 4
 
-// Verify returns the error that Decrypt would, without producing output. If leaves is Proven
-// and the file is not compressed, it decrypts in parallel, and skips the first opened bytes,
-// which an earlier Decrypt has already checked.
-func Verify(s Seal, leaves LeafReader, opened uint64) error {
+// Verify returns the error that Decrypt would, without producing output. If the reader
+// implements Proven (it verifies its leaves itself) and the file is not compressed, Verify
+// decrypts in parallel. It then also skips the first checkedBytes, which an earlier Decrypt has
+// already checked.
+func Verify(s Seal, leaves LeafReader, checkedBytes uint64) error {
 	if _, proven := leaves.(Proven); !proven || s.Packed {
 		return Decrypt(s, leaves, io.Discard)
 	}
@@ -182,7 +183,7 @@ func Verify(s Seal, leaves LeafReader, opened uint64) error {
 	}
 	total := int64(s.Blob.Geometry().Leaves())
 	var next atomic.Int64
-	next.Store(int64(min(opened, s.Stream) / leafPlain))
+	next.Store(int64(min(checkedBytes, s.Stream) / leafPlain))
 	var g errgroup.Group
 	for range min(runtime.GOMAXPROCS(0), maxWorkers) {
 		g.Go(func() (err error) {

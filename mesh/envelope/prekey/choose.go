@@ -8,8 +8,8 @@ import (
 
 // Choose picks the prekey with which to start an epoch (key period) with a device. It prefers
 // the newest prekey that is valid now. Next comes the newest future or expired one whose secret
-// the owner still keeps, and then the last-resort prekey, if allowed. If it returns nil, the
-// caller must wait for keys.
+// the owner still keeps, and then the last-resort prekey (the long-lived one with number 0), if
+// allowed. If Choose returns nil, the caller must wait for keys.
 func Choose(known []identity.PrekeyBundle, now time.Time, maxDelay time.Duration, allowLastResort bool) *identity.PrekeyBundle {
 	var best, last *identity.PrekeyBundle
 	for i, p := range known {
@@ -29,8 +29,8 @@ func Choose(known []identity.PrekeyBundle, now time.Time, maxDelay time.Duration
 	return best
 }
 
-// preferPrekey reports whether a is better than b. A prekey that is valid now wins, and then
-// the higher number.
+// preferPrekey reports whether the first prekey is better than the second. A prekey that is
+// currently valid wins, and then the higher number.
 func preferPrekey(a, b identity.PrekeyBundle, now time.Time) bool {
 	good := func(p identity.PrekeyBundle) bool { return !p.NotBefore.After(now) && p.NotAfter.After(now) }
 	if good(a) != good(b) {

@@ -15,10 +15,11 @@ import (
 // lastResorts manages a device's last-resort prekey. That prekey has number 0, and serves
 // senders that have received no other prekey for weeks.
 //
-// It lasts as long as the device certificate, and each renewal of the certificate replaces it.
-// Senders go by the old certificate, so the old secret is kept for Device.MaxDelay beyond that
-// certificate's end. If the network forbids last resorts (Device.NoLastResort), an existing one
-// is retired in the same way.
+// The prekey lasts as long as the device certificate, and each renewal of the certificate
+// replaces it. Senders that have not seen the renewal use the old prekey until the old
+// certificate ends. The old secret is therefore kept for Device.MaxDelay, the longest transit
+// time, beyond that end. If the network forbids last resorts (Device.NoLastResort), an existing
+// one is retired in the same way.
 type lastResorts struct {
 	*base
 	number   uint32                 // generation of the current one, which selects its vault ID
@@ -27,9 +28,10 @@ type lastResorts struct {
 	heard    *identity.PrekeyBundle // the one that other nodes hold; see Own.Known
 }
 
+// A formerResort is a retired last resort.
 type formerResort struct {
 	number uint32
-	until  int64 // the keyring's age at which its secret is erased
+	until  int64 // the keyring's age (its own clock) at which the secret is erased
 }
 
 // resortRecord is the key of the record that stores lastResorts.
@@ -64,7 +66,7 @@ func (l *lastResorts) load() error {
 	return nil
 }
 
-// put stores next and, if that succeeds, makes it the current state.
+// put stores the given state and, if that succeeds, makes it the current one.
 func (l *lastResorts) put(next lastResorts) error {
 	w := wireResorts{Version: 1, Number: next.number, NotAfter: next.notAfter, Former: [][2]int64{}}
 	for _, f := range next.former {
@@ -176,10 +178,10 @@ func (l *lastResorts) current(now time.Time) ([]byte, error) {
 	if err != nil || h == nil || h.NotBefore.Before(begin) || string(h.Raw()) == string(raw) {
 		return raw, err
 	}
-	// Other nodes hold one that counts as newer, from the machine that this device was copied
-	// from. Publish a still newer one.
+	// Other nodes hold a last resort that counts as newer than this one. It comes from the
+	// machine that this device was copied from. Publish a still newer one.
 	if raw, err = l.bundle(h.NotBefore, end); err != nil || string(h.Raw()) == string(raw) {
-		return raw, err // the one they hold is this device's own replacement
+		return raw, err // the nodes already hold the replacement that this device published earlier
 	}
 	return l.bundle(h.NotBefore.Add(time.Minute), end)
 }
@@ -188,8 +190,8 @@ func (l *lastResorts) bundle(notBefore, notAfter time.Time) ([]byte, error) {
 	return l.publish(l.secretID(l.number), 0, notBefore, notAfter)
 }
 
-// lastResortSpan is the validity of a last-resort bundle. Its start is computed from its end,
-// so that its bytes are the same on every call.
+// lastResortSpan is the validity period of a last-resort bundle. The period's start is computed
+// from its end, so that the bundle's bytes are the same on every call.
 const lastResortSpan = 10 * 365 * 24 * time.Hour
 
 // Known records the network's view of this device: the end of its certificate, and the

@@ -13,8 +13,9 @@ type Publication struct {
 	Kinds  identity.Certificate
 }
 
-// Publications returns the bundles of Current, each with its list of kinds. If the list has
-// changed since the last publication, as after an upgrade, it first creates a new prekey.
+// Publications returns the prekey bundles that [Own.Current] returns, each with its list of
+// kinds. If the list has changed since the last publication, as after an upgrade, it first
+// creates a new prekey.
 func (ps *Own) Publications() ([]Publication, error) {
 	if err := ps.renewKinds(); err != nil {
 		return nil, err

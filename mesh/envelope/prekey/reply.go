@@ -25,7 +25,8 @@ const ReplyLife = 24 * time.Hour
 const maxReplies = 256
 
 // Offer creates a reply key for a device, or returns nil if too many are outstanding. When
-// Offer returns, the key is durable and its tag is among Tags.
+// Offer returns, the key is durable, and [Own.Tags] lists its tag, the address of bundles that
+// use the key.
 func (ps *Own) Offer(to identity.DeviceID) ([]ReplyKey, error) {
 	if len(ps.replies) >= maxReplies {
 		return nil, nil
@@ -50,8 +51,9 @@ func (ps *Own) Offer(to identity.DeviceID) ([]ReplyKey, error) {
 	return []ReplyKey{{To: to, Number: number, Public: public}}, nil
 }
 
-// Spend destroys a used reply key. Its tag stays watched for a while, because the epoch's start
-// is delivered again after a crash. The secret is erased last, with the next commit.
+// Spend destroys a used reply key. The key's tag stays watched for a while, because after a
+// crash the bundle that started the epoch is delivered again. The secret is erased last, with
+// the vault's next commit.
 func (ps *Own) Spend(number uint32) error {
 	if i := slices.IndexFunc(ps.replies, func(p ownPrekey) bool { return p.number == number }); i >= 0 {
 		p := &ps.replies[i]

@@ -30,11 +30,11 @@ func RestoredAt(number uint32) uint32 {
 func RestoreTime(at uint32) time.Time { return restoreEra.Add(time.Duration(at) * time.Minute) }
 
 // StartOver creates new prekeys after the device was restored from a backup at the given time.
-// seen is the highest number of its prekeys known to any node. The prekeys are durable when it
-// returns.
-func (ps *Own) StartOver(at time.Time, seen uint32) error {
+// highestSeen is the highest number of its prekeys known to any node. The prekeys are durable
+// when StartOver returns.
+func (ps *Own) StartOver(at time.Time, highestSeen uint32) error {
 	start := max(
-		int64(at.Sub(restoreEra)/time.Minute), firstRestore, int64(seen>>restoreShift)+2,
+		int64(at.Sub(restoreEra)/time.Minute), firstRestore, int64(highestSeen>>restoreShift)+2,
 		int64(ps.next>>restoreShift)+2, int64(ps.nextReply>>restoreShift)+2,
 	)
 	ps.next = uint32(min(start, ReplyBit>>restoreShift-1)) << restoreShift

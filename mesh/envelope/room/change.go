@@ -52,8 +52,8 @@ func (c Change) handsOver() bool { return c.Kind == envelope.OpSetRole && c.Role
 // idle reports whether a change affects neither members nor settings.
 func (c Change) idle() bool { return c.Kind == envelope.OpRekey || c.Kind == envelope.OpMerge }
 
-// needs returns the lowest role that may make a change. ok is false if the change is impossible
-// in a group.
+// needs returns the lowest role that may make a change. It returns false if the conversation is
+// a group and groups do not support the change.
 func (c Change) needs(group bool) (r Role, ok bool) {
 	switch {
 	case c.idle() || c.Kind == envelope.OpLeave:
@@ -120,8 +120,8 @@ type wireBody struct {
 
 var cborTrue = cbor.RawMessage{0xf5}
 
-// encode returns the body of an operation. grant is the operation that gave the issuer its
-// role, or zero if none is needed.
+// encode returns the body of an operation. The grant is the hash of the operation that gave the
+// issuer its role, or zero if none is needed.
 func (c Change) encode(grant Hash) ([]byte, error) {
 	e := c.Edit
 	w := wireBody{

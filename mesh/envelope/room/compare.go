@@ -18,7 +18,8 @@ type Held struct {
 	Issuer identity.DeviceID
 }
 
-// After returns all operations but the first n that the log accepted, parents first.
+// After returns the log's operations in the order of acceptance, parents first, and skips the
+// first n.
 func (l *Log) After(n int) (out []Held) {
 	for _, o := range l.ops[n:] {
 		out = append(out, Held{o.hash, o.raw, o.device})
@@ -27,7 +28,7 @@ func (l *Log) After(n int) (out []Held) {
 }
 
 // Tips returns at most n operations that have no children, deepest first. It includes void
-// operations.
+// operations, those that the log holds but that have no effect.
 func (l *Log) Tips(n int) (out []Hash) {
 	tips := slices.DeleteFunc(slices.Clone(l.ops), func(o *op) bool { return len(o.children) > 0 })
 	slices.SortFunc(tips, func(a, b *op) int { return older(b, a) })

@@ -25,18 +25,18 @@ func Create(e Edit, group bool) (envelope.Op, error) {
 
 var errGroup = refuse(ErrNotAllowed, "a group has neither moderators nor timers for all; make a room")
 
-// Draft returns the operation with which user by makes a change, or an error if the change is
-// not allowed.
-func (r *Room) Draft(by identity.UserID, c Change) (envelope.Op, error) {
+// Draft returns the operation with which the author makes a change, or an error if the change
+// is not allowed.
+func (r *Room) Draft(author identity.UserID, c Change) (envelope.Op, error) {
 	c.Users = slices.Compact(slices.SortedFunc(slices.Values(c.Users), identity.UserID.Compare))
 	c.Edit = c.Edit.tidy()
 	if err := c.check(); err != nil {
 		return envelope.Op{}, err
 	}
-	if err := r.permits(by, c); err != nil {
+	if err := r.permits(author, c); err != nil {
 		return envelope.Op{}, err
 	}
-	return r.draft(c, r.seats[by].grant)
+	return r.draft(c, r.seats[author].grant)
 }
 
 // Appoint drafts the operation with which a network admin makes a member the sole owner. Use it
@@ -55,10 +55,10 @@ type Petition struct {
 }
 
 // ReadPetition rebuilds the operation of Appoint from its parts, so that the admin cannot be
-// tricked into signing anything else. create is the room's first operation. The room's ID is
-// its hash, which authenticates the title.
-func ReadPetition(network identity.NetworkID, create []byte, owner identity.UserID, parents []Hash) (p Petition, err error) {
-	s, err := envelope.ParseSignedOp(network, create)
+// tricked into signing anything else. firstOp is the room's first operation, which holds the
+// title. The room's ID is that operation's hash, which authenticates the title.
+func ReadPetition(network identity.NetworkID, firstOp []byte, owner identity.UserID, parents []Hash) (p Petition, err error) {
+	s, err := envelope.ParseSignedOp(network, firstOp)
 	if err != nil {
 		return p, err
 	}
@@ -86,29 +86,29 @@ func Appointed(s envelope.SignedOp) (identity.UserID, error) {
 // maxOpWeight is the highest weight of an operation, its cost against the quotas.
 const maxOpWeight = 6
 
-// permits returns an error unless user by may make the change.
-func (r *Room) permits(by identity.UserID, c Change) error {
+// permits returns an error unless the author may make the change.
+func (r *Room) permits(author identity.UserID, c Change) error {
 	need, possible := c.needs(r.Group)
 	switch {
 	case c.Kind == envelope.OpCreate:
 		return refuse(ErrNotAllowed, "the room is there already")
-	case r.Role(by) == Outside:
+	case r.Role(author) == Outside:
 		return refuse(ErrNotMember, "who makes the change")
 	case r.Deleted && !c.idle():
 		return ErrDeleted
-	case c.Delete && r.Role(by) < Owner:
+	case c.Delete && r.Role(author) < Owner:
 		return refuse(ErrNotAllowed, "only its owner deletes it for all")
 	case !possible:
 		return errGroup
-	case r.Role(by) < need && need == Owner:
+	case r.Role(author) < need && need == Owner:
 		return refuse(ErrNotAllowed, "only the owner hands a room over")
-	case r.Role(by) < need:
+	case r.Role(author) < need:
 		return refuse(ErrNotAllowed, "only moderators change a room")
-	case r.userWeights[by]+maxOpWeight > userWeight:
+	case r.userWeights[author]+maxOpWeight > userWeight:
 		return errFlood
-	case c.Kind == envelope.OpLeave && r.Role(by) == Owner:
+	case c.Kind == envelope.OpLeave && r.Role(author) == Owner:
 		return refuse(ErrOwner, "leave")
-	case c.handsOver() && c.Users[0] == by:
+	case c.handsOver() && c.Users[0] == author:
 		return refuse(ErrNotAllowed, "name another member as the owner")
 	}
 	return r.permitsNamed(c)
@@ -135,21 +135,22 @@ func (r *Room) permitsNamed(c Change) error {
 	return nil
 }
 
-// draft builds an operation on the room's current heads. grant, the operation that gave the
-// author its role, is always among its ancestors.
+// draft builds an operation whose parents are the room's heads, the operations that no other
+// follows. The grant, the operation that gave the author its role, is always among its
+// ancestors.
 func (r *Room) draft(c Change, grant *op) (envelope.Op, error) {
 	if r.totalWeight+maxOpWeight > roomWeight {
 		return envelope.Op{}, refuse(ErrWorn, "over %d operations", roomWeight)
 	}
 	parents := slices.Clone(r.heads[:min(len(r.heads), envelope.MaxOpParents)])
-	var by Hash
+	var grantHash Hash
 	if grant != nil {
-		by = grant.hash
+		grantHash = grant.hash
 		if !slices.ContainsFunc(parents, func(p *op) bool { return p == grant || p.follows(grant) }) {
 			parents[len(parents)-1] = grant
 		}
 	}
-	body, err := c.encode(by)
+	body, err := c.encode(grantHash)
 	o := envelope.Op{Kind: c.Kind, Conversation: r.ID, Body: body}
 	for _, p := range parents {
 		o.Parents = append(o.Parents, p.hash)

@@ -37,7 +37,8 @@ func standsIf(ok bool) verdict {
 // An outcome holds the verdicts on all operations.
 type outcome struct {
 	verdicts []verdict // by op.index
-	// only restricts a removal to some of the users that it names; see breakCycle.
+	// For some removals, the subset of their named users against whom they take effect; see
+	// breakCycle.
 	only map[*op]map[identity.UserID]bool
 }
 
@@ -52,10 +53,11 @@ func (c *outcome) clone() outcome { return outcome{slices.Clone(c.verdicts), map
 
 // A judge decides which operations of a room's log stand. An operation is void if its grant,
 // the operation that gave its author the needed role, is void, or if a removal of its author
-// overrides it.
+// overrides it. A witness of a removal is another user who built on it (made a later operation
+// that descends from it) before learning that the removal's author was removed too.
 //
-// Indexes differ between replicas, so no decision may depend on them, except that parents come
-// before children.
+// The indexes of operations differ between replicas, so no decision may depend on them, except
+// that parents come before children.
 type judge struct {
 	*Log
 	facts Facts
@@ -69,7 +71,7 @@ type judge struct {
 	kept      map[*op]bool // removals that stand only because they were witnessed in time
 
 	// By op.index.
-	vouched []bool // not voided by a revocation or a flood
+	vouched []bool // not voided by a revocation, or by its author exceeding the quota
 	byOwner []bool // made by the owner or an admin
 }
 
@@ -155,11 +157,11 @@ func (j *judge) overridden(o *op) bool {
 	return j.of(o.grant) == void
 }
 
-// settle decides an operation whose grant and threats are decided.
+// settle decides an operation once its grant, and all removals that could void it, are decided.
 func (j *judge) settle(o *op) { j.verdicts[o.index] = standsIf(!j.overridden(o)) }
 
 // barred reports whether an operation is void regardless of concurrent operations: its grant is
-// void, or its author already knew of a threat that stands.
+// void, or its author already knew of a standing removal that voids it.
 func (j *judge) barred(o *op) bool {
 	for r := range j.threats(o) {
 		if o.follows(r) && j.hits(r, o.author) {
@@ -191,15 +193,16 @@ func (j *judge) keepWitnessed(ops []*op) {
 type witnesses struct {
 	*judge
 	counts func(*op) bool // reports whether an operation may serve as a witness
-	known  map[*op]bool   // cached results of saw
+	known  map[*op]bool   // cached results of witnesses.saw
 }
 
 func (j *judge) witnesses(counts func(*op) bool) witnesses {
 	return witnesses{j, counts, map[*op]bool{}}
 }
 
-// saw reports whether another user built on o, or on its author's following operations, before
-// learning of any removal of that author that o did not know of.
+// saw reports whether o has a witness: another user who built on o, or on later operations of
+// o's author, in time. A user is too late who already knew of a removal of o's author that o
+// did not know of.
 func (w witnesses) saw(o *op) bool {
 	saw, ok := w.known[o]
 	if ok {

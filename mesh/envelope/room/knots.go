@@ -7,8 +7,9 @@ import (
 )
 
 // This file resolves cycles: sets of operations whose verdicts depend on each other, as when
-// two moderators concurrently remove each other. A witness is a third user who built on a
-// removal before learning of the opposing one.
+// two moderators concurrently remove each other. A verdict says whether an operation stands
+// (takes effect) or is void. A witness is a third user who built on a removal before learning
+// of the opposing one.
 
 // maxRounds limits the attempts to shrink a cycle before breakCycle decides it. It bounds the work.
 const maxRounds = 4
@@ -103,9 +104,9 @@ func (j *judge) witnessed(cycle []*op) (seen, unseen []*op) {
 	return seen, unseen
 }
 
-// removedBeside reports whether o is voided by a removal from outside parties, the users in the
-// dispute. Their own removals are ignored, except an owner's, because otherwise each party
-// would remove the other's witnesses.
+// removedBeside reports whether o is voided by a removal whose author is not one of the
+// parties, the users in the dispute. Removals by the parties are ignored, because otherwise
+// each party would remove the other's witnesses. An owner's removals always count.
 func (j *judge) removedBeside(o *op, parties map[identity.UserID]bool) bool {
 	if j.byOwner[o.index] {
 		return false

@@ -31,8 +31,9 @@ type Log struct {
 	waiting  waiting
 }
 
-// NewLog returns an empty log for a room. signer looks up the owner of a device's key. It must
-// also know expired and revoked keys, because their earlier operations still count.
+// NewLog returns an empty log for a room. The function signer looks up the owner of a device's
+// key. It must also know expired and revoked keys, because their earlier operations still
+// count.
 func NewLog(network identity.NetworkID, id envelope.ConversationID, signer func(identity.DeviceID) (Signer, bool)) *Log {
 	return &Log{
 		network: network, id: id, signer: signer, held: map[Hash]*op{}, grants: map[identity.UserID][]*op{},
@@ -127,12 +128,13 @@ func sorted(hs []Hash) []Hash {
 }
 
 // floods reports whether a user has exceeded the quota of operations. The log keeps the
-// operation that crossed the limit, so that every replica that receives it agrees.
+// operation that crossed the limit, so that every replica that receives that operation reaches
+// the same result.
 func (l *Log) floods(u identity.UserID) bool { return l.weights[u] > userWeight }
 
 // unwanted reports whether an operation is over its author's quota and no other user's
-// operation builds on it. That exception is needed because replicas hold different parts of a
-// flood, and each may have built on its part.
+// operation builds on it. The second condition is needed because replicas hold different parts
+// of an author's excess operations, and other users may already have built on any part.
 func (l *Log) unwanted(o *op) bool {
 	return l.floods(o.author) && !l.waiting.awaits(o.hash, func(w *op) bool { return !l.floods(w.author) })
 }
@@ -142,8 +144,9 @@ func (l *Log) missingParents(o *op) []Hash {
 	return slices.DeleteFunc(slices.Clone(o.parentHashes), func(h Hash) bool { return l.held[h] != nil })
 }
 
-// link accepts an operation whose parents are present, if its grant gave its author the needed
-// role. Judge decides whether that role had been taken away by then.
+// link accepts an operation whose parents are present. It requires that the operation's grant,
+// the earlier operation that it cites for its author's role, gave the role that is needed.
+// Judge decides whether that role had been taken away by then.
 func (l *Log) link(o *op) error {
 	if l.weight+o.weight() > roomWeight {
 		return refuse(ErrWorn, "over %d operations", roomWeight)

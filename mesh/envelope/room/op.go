@@ -14,7 +14,7 @@ type op struct {
 	Change
 	hash   Hash
 	raw    []byte
-	sent   uint64
+	sent   uint64 // the issuer's timestamp
 	device identity.DeviceID
 	author identity.UserID // for an admin, who is not a user, the ID of the key
 	admin  bool

@@ -92,8 +92,9 @@ func (j *judge) settings() Settings {
 	}
 }
 
-// latest returns a setting's value from the edit that no other edit of it follows. Among
-// concurrent edits the owner's wins, and then the latest by its issuer's clock.
+// latest returns a setting's value from the last edit of that setting in the room's graph of
+// operations. Among concurrent edits the owner's wins, and then the latest by its issuer's
+// clock.
 func latest[T any](j *judge, of func(Edit) *T) (value T) {
 	last := j.tips(func(o *op) bool { return of(o.Edit) != nil })
 	if len(last) == 0 {

@@ -27,13 +27,14 @@ type View struct {
 	Steps []Step
 	// Flooders lists, sorted by ID, the users who exceeded their quota of operations.
 	Flooders []identity.UserID
-	// Unconfirmed lists, sorted by ID, the users on whose latest change no other user has
-	// built. Another member should confirm it with an OpMerge. A confirmed change survives the
-	// revocation of its key, and a confirmed removal survives its issuer's own removal.
+	// Unconfirmed lists, sorted by ID, the users whose latest change no other user has built
+	// on. Another member should confirm that change with an OpMerge. A confirmed change stays
+	// valid if its issuer's key is revoked, and a confirmed removal stays valid if its issuer
+	// is removed too.
 	Unconfirmed []identity.UserID
 	// Unsettled lists, sorted by ID, the users who lost a role only through somebody who was
-	// concurrently losing their own. A moderator should remove or demote them again, because
-	// until then they can remove others by backdating.
+	// concurrently losing their own role. A moderator should remove or demote these users
+	// again. Until then they can remove others with operations that claim to be older.
 	Unsettled []identity.UserID
 	// Branches is the number of valid operations that no other follows. One operation can merge
 	// envelope.MaxOpParents of them.
@@ -147,7 +148,7 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// seatOf returns a user's membership, ignoring the removals in without.
+// seatOf returns a user's membership as it would be without the given set of removals.
 func (j *judge) seatOf(u identity.UserID, without map[*op]bool) (s seat) {
 	for _, g := range j.grants[u] {
 		role := j.remainingRole(g, u, without)
@@ -193,7 +194,7 @@ func (j *judge) remainingRole(g *op, u identity.UserID, without map[*op]bool) Ro
 
 func (j *judge) steps() (steps []Step) {
 	for _, o := range slices.SortedFunc(slices.Values(j.ops), older) {
-		if o.idle() || !j.vouched[o.index] { // replicas hold different parts of a flood
+		if o.idle() || !j.vouched[o.index] { // replicas hold different parts of an author's over-quota operations
 			continue
 		}
 		s := Step{Change: o.Change, Hash: o.hash, Sent: o.sent, Stood: j.of(o) == stands && (!o.Delete || j.byOwner[o.index])}
@@ -235,7 +236,7 @@ func (j *judge) unsettled() (users []identity.UserID) {
 
 // heads returns the valid operations that no other valid one follows. Heads of branches with
 // real changes come first, so that a member who creates empty forks cannot displace them. Void
-// operations are excluded, because building on one would witness it.
+// operations are excluded, because building on one would confirm it.
 func (j *judge) heads() []*op {
 	heads := j.tips(func(*op) bool { return true })
 	slices.SortFunc(heads, func(a, b *op) int { return older(b, a) })

@@ -8,7 +8,7 @@ import (
 )
 
 // waiting holds operations that arrived before their parents. Their authors' rights cannot be
-// checked yet, so any user in the network can fill it.
+// checked yet, so any user in the network can fill this buffer.
 type waiting struct {
 	ops      map[Hash]*op
 	byParent map[Hash][]*op          // by each parent that they lack
@@ -45,6 +45,7 @@ func (w *waiting) add(o *op, missing []Hash) {
 	}
 }
 
+// count adds an operation's weight to the quotas if sign is 1, and subtracts it if sign is -1.
 func (w *waiting) count(o *op, sign int) {
 	w.weight += sign * o.weight()
 	w.weights[o.author] += sign * o.weight()
@@ -72,13 +73,13 @@ func (w *waiting) release(parent Hash, ready func(*op) bool) (out []*op) {
 	return out
 }
 
-// awaits reports whether an operation that satisfies counts waits for h, directly or through
-// other waiting operations.
-func (w *waiting) awaits(h Hash, counts func(*op) bool) bool {
+// awaits reports whether a waiting operation for which match returns true depends on h,
+// directly or through other waiting operations.
+func (w *waiting) awaits(h Hash, match func(*op) bool) bool {
 	seen := map[*op]bool{}
 	for next := []Hash{h}; len(next) > 0; next = next[1:] {
 		for _, o := range w.byParent[next[0]] {
-			if counts(o) {
+			if match(o) {
 				return true
 			}
 			if !seen[o] {

@@ -64,8 +64,8 @@ func (a *Age) Tick(lived time.Duration) {
 // After returns the age that the device will have after d.
 func (a *Age) After(d time.Duration) int64 { return a.Now + int64(d/time.Second) }
 
-// Since returns the time that has passed since the device had the age then.
-func (a *Age) Since(then int64) time.Duration { return time.Duration(a.Now-then) * time.Second }
+// Since returns the time that has passed since the device had the given age.
+func (a *Age) Since(earlier int64) time.Duration { return time.Duration(a.Now-earlier) * time.Second }
 
 // Save stores the age, unless the stored record is recent.
 func (a *Age) Save(r Records) error {

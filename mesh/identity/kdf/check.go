@@ -6,7 +6,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Check reports whether sealed has the format that Lock produces. It needs no password. The
+// Check reports whether the data has the format that Lock produces. It needs no password. The
 // error wraps ErrDamaged.
 func Check(sealed []byte) error {
 	if len(sealed) < lockHeader+identity.SealOverhead || len(sealed) > lockHeader+identity.SealOverhead+MaxLocked ||

@@ -21,8 +21,8 @@ type (
 		Tag  uint32 // hash of the destination's tag, as in the TAGS frame
 		Lead routing.Lead
 	}
-	// Carry negotiates the handover of replicas, the right to spread copies of a bundle that
-	// the receiver already knows.
+	// Carry negotiates the handover of replicas for a bundle that the receiver already knows. A
+	// replica is the right to pass on one copy of the bundle.
 	Carry struct {
 		ID   bundle.ID
 		Word uint8 // a Carry constant, or a number of replicas

@@ -13,7 +13,9 @@ import (
 )
 
 // Two nodes with FeatureGather reconcile their bundle sets with power sums, a sketch from which
-// a small set difference can be solved. A root is the digest of a node's set.
+// a small set difference can be solved. A root is the digest of a node's set. Waits are
+// multiples of the link's settle time (Timing.Settle), the quiet time before roots are compared
+// again.
 //
 //	node whose set changed      neighbour
 //	LEVEL (its root)       ->                    no reply if the roots are equal
@@ -31,7 +33,7 @@ type sumsState struct {
 	swapped    bool       // the two ends have swapped turns; see turnDelay
 	sums       []uint64   // received so far
 	numSent    int        // number of sums sent
-	solveAt    step.Time  // no new set of sums is solved before then
+	solveAt    step.Time  // no new set of sums is solved before this time
 	compared   [2][8]byte // both roots at the last comparison
 }
 
@@ -50,8 +52,10 @@ func (rc *Reconciler) usesCursor(l *link.Link, arrivals uint64) bool {
 	return routing.UseCursor(arrivals)
 }
 
-// turnDelay returns how long this end lets the other go first, so that one LEVEL serves both.
-// They alternate, starting with the smaller id, because only the receiver can advance its cursor.
+// turnDelay returns how long this end lets the other send its LEVEL first, so that one LEVEL
+// serves both. The two ends take turns, starting with the one that has the smaller ID. They
+// must alternate because only the receiver of a LEVEL can advance its cursor, its record of how
+// far it has the other's entries.
 func (rc *Reconciler) turnDelay(l *link.Link) time.Duration {
 	if l.Supports(frame.FeatureGather) && l.IsDecoder() != rc.on(l).gather.swapped {
 		return l.Timing.Settle / 2
@@ -128,7 +132,7 @@ func (rc *Reconciler) roots(l *link.Link) [2][8]byte {
 	return [2][8]byte{levelRoot(rc.idx.CurrentRoot()), levelRoot(l.Remote.Root)}
 }
 
-// sendSums sends the next batch of power sums, starting at from.
+// sendSums sends the next batch of power sums, starting at the given index.
 func (rc *Reconciler) sendSums(l *link.Link, from int) {
 	sums := rc.idx.Sums()
 	rc.on(l).gather.numSent = routing.NextSums(from)

@@ -21,7 +21,7 @@ const (
 	pathLife         = 10 * time.Minute // how long a path is trusted
 	stuckLife        = 2 * pathLife     // how long a bundle counts as stuck; renewed after half of this
 	queryEvery       = 2 * time.Minute  // interval between queries for one flow
-	wideEvery        = 3                // one in this many queries for a flow is a wideQuery
+	wideEvery        = 3                // one in this many queries for a flow also leaves the spanning tree
 	maxQueries       = 48               // most queries sent at once; below the neighbours' rate limit
 	maxSeen          = 2048             // most remembered queries of other nodes
 	maxPaths         = 4096
@@ -89,8 +89,8 @@ type flowAsked struct {
 	lastSent step.Time // when the last query was sent; 0 while other nodes are querying
 }
 
-// A heardQuery is the last query forwarded for a target. It stays open until answered, because
-// the recipient may connect before the next one.
+// A heardQuery is the last query forwarded for a target. It stays open until it is answered,
+// because the recipient may connect before the next query.
 type heardQuery struct {
 	number uint64
 	hash   uint32 // of the tag
@@ -229,8 +229,8 @@ func (rt *Router) sendQueries() {
 	}
 }
 
-// queryFlow queries one bundle of a flow: the one that a recipient lacked last time, otherwise
-// the newest or a random one.
+// queryFlow sends a query for one bundle of a flow. It picks the bundle that a recipient lacked
+// at the last query, and otherwise the newest or a random one.
 func (rt *Router) queryFlow(f flow, slots []uint32) {
 	q := &rt.queries
 	last := q.asked[f]
@@ -268,7 +268,8 @@ func (rt *Router) queryFlow(f flow, slots []uint32) {
 	}
 }
 
-// query floods a new query for the recipient of e. flags are wideQuery and stuckQuery.
+// query floods a new query for the recipient of e. The flags are a combination of wideQuery and
+// stuckQuery.
 func (rt *Router) query(e *index.Entry, flags uint64) {
 	x := targetOf(e)
 	random := rt.env.Config.Rand.Uint64() >> 34 << 2
@@ -310,7 +311,8 @@ func (rt *Router) slotOf(x target) uint32 {
 	return 0
 }
 
-// isTarget reports whether this node serves the tag and lacks the bundle or some of its leaves.
+// isTarget reports whether this node serves the tag and lacks the bundle or some of its leaves
+// (file chunks).
 func (rt *Router) isTarget(x target) bool {
 	if !rt.tags.Public(x.tag) {
 		return false
@@ -370,8 +372,8 @@ func (rt *Router) answersForChannel(f frame.Query) bool {
 	return slot == 0 && f.Query&wideQuery != 0
 }
 
-// openFor lists the open queries that a neighbour may be able to answer, limited to one hop
-// and to its rate limit.
+// openFor lists the unanswered queries that a neighbour may be able to answer. Each is limited
+// to one hop, and the list is short enough for the neighbour's rate limit.
 func (q *queryTable) openFor(now step.Time, p *link.Peer) (list []frame.Query) {
 	for x, h := range q.heard { // sorted below
 		if p.AllTags || !p.Serves(h.hash) || q.authors[h.hash].peer == p || now >= h.at.Add(openLife) {

@@ -47,8 +47,8 @@ func NewPaths(t *Trace) *Paths {
 	return p
 }
 
-// Reach returns the earliest time at which a message can reach its recipient, or Never. copies
-// is the number of nodes that plain flooding reaches before the message expires.
+// Reach returns the earliest time at which a message can reach its recipient, or Never. The
+// second result is the number of nodes that plain flooding reaches before the message expires.
 func (p *Paths) Reach(m Message, ttl time.Duration, rate int64) (arrival time.Duration, copies int) {
 	for i := range p.seen {
 		p.seen[i] = Never
@@ -79,12 +79,12 @@ func (p *Paths) Reach(m Message, ttl time.Duration, rate int64) (arrival time.Du
 	return p.seen[m.To], copies
 }
 
-// earliestFinish returns the earliest end of a transfer that lasts air, starts at or after
-// from, and fits into one contact.
-func earliestFinish(list []Contact, from, air time.Duration) time.Duration {
-	i, _ := slices.BinarySearchFunc(list, from+air, func(c Contact, t time.Duration) int { return cmp.Compare(c.Down, t) })
+// earliestFinish returns the earliest end of a transfer that takes the given duration, starts
+// no earlier than notBefore, and fits into one contact.
+func earliestFinish(list []Contact, notBefore, duration time.Duration) time.Duration {
+	i, _ := slices.BinarySearchFunc(list, notBefore+duration, func(c Contact, t time.Duration) int { return cmp.Compare(c.Down, t) })
 	for ; i < len(list); i++ {
-		if at := max(list[i].Up, from) + air; at <= list[i].Down {
+		if at := max(list[i].Up, notBefore) + duration; at <= list[i].Down {
 			return at
 		}
 	}

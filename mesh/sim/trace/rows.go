@@ -17,7 +17,7 @@ type rows struct {
 	line   int // number of the current line
 	header []string
 	ahead  []table.Row         // rows read ahead and not yet returned
-	end    error               // the error or io.EOF that follows ahead, if known
+	end    error               // the error or io.EOF that follows the rows read ahead, if known
 	date   func(string) string // normalises a date field
 	notes  []string            // assumptions to report to the user
 }

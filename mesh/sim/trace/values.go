@@ -39,10 +39,10 @@ var dateLayouts = []string{
 // Parse parses a time, which must be in form f. If f is AnyForm, Parse sets f to the time's form.
 func (f *TimeForm) Parse(s string) (time.Duration, error) { return f.parse(strings.TrimSpace(s), true) }
 
-// parse is like Parse. It accepts a decimal comma only if comma is true, which the caller sets
-// when commas do not separate columns.
-func (f *TimeForm) parse(s string, comma bool) (time.Duration, error) {
-	if comma {
+// parse is like Parse. It accepts a decimal comma only if decimalComma is true, which the
+// caller sets when commas do not separate columns.
+func (f *TimeForm) parse(s string, decimalComma bool) (time.Duration, error) {
+	if decimalComma {
 		s = strings.Replace(s, ",", ".", 1)
 	}
 	d, form, err := parseTime(s)
