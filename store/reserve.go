@@ -18,8 +18,8 @@ const (
 
 	// bookkeepingFloor is the free space, in bytes, below which bundle metadata is no longer
 	// written. A compaction of the index may briefly need that much, and a disk that fills up
-	// during one kills the process. smallFloor is the same limit for values and deletions,
-	// which take long to fill a table.
+	// during one kills the process. smallFloor is the same limit for values and deletions. It
+	// is lower because such small writes take long to fill a table of the index.
 	bookkeepingFloor = 24 << 20
 	smallFloor       = 8 << 20
 
@@ -31,8 +31,8 @@ const (
 func (o Options) needed() uint64 { return min(minFree, o.FreeFloor/4) }
 
 // makeRoom creates the store's directory, and releases the reserve if the index needs the
-// space. full is non-nil if space is still short. The index must then not be written: it uses
-// memory-mapped files, so a full disk would kill the process.
+// space. The first result is an error if space is still short. The index must then not be
+// written: it uses memory-mapped files, so a full disk would kill the process.
 func (s *Store) makeRoom() (full, err error) {
 	if err := s.o.FS.MkdirAll(s.dir); err != nil {
 		return nil, fmt.Errorf("store: open %s: %w", s.dir, translate(err))

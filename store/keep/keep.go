@@ -32,7 +32,7 @@ const Ext = ".copy"
 
 const copyMagic = "outrider copy 1\n"
 
-// ErrDamaged is wrapped by the error for a file that neither it nor its copy can restore.
+// ErrDamaged is wrapped by the error for a file that cannot be restored, even with its copy.
 var ErrDamaged = errors.New("damaged")
 
 // Write atomically replaces a file and its copy. Unless it returns nil, the file may still have
@@ -69,7 +69,7 @@ func writeCopy(path, tmp string, data []byte) error {
 	return pending.move(path+Ext, os.Rename)
 }
 
-// Witness updates the copy of a file that another program or a person writes. Look can then
+// Witness updates the copy of a file that another program or a person writes. [Look] can then
 // distinguish their edits from disk damage.
 func Witness(path string) error {
 	data, err := os.ReadFile(path)
@@ -169,7 +169,7 @@ func (t fileCopy) matchesModTime(path string) bool {
 // A Verdict is the condition in which a file and its copy were found.
 type Verdict int
 
-// The verdicts. With all but Lost, the returned bytes are correct.
+// The verdicts. With every verdict except Lost, the returned bytes are correct.
 const (
 	Sound   Verdict = iota // both are intact
 	Single                 // there was no copy, or it was made from another version of the file
@@ -179,8 +179,8 @@ const (
 	Lost                   // the contents cannot be restored
 )
 
-// Look returns a file's contents, using its copy if necessary, and changes nothing on disk.
-// check, which may be nil, validates the contents.
+// Look returns a file's contents, using its copy if necessary, and changes nothing on disk. The
+// function check, which may be nil, validates the contents.
 //
 // If neither file nor copy exists, the error wraps fs.ErrNotExist. If the contents cannot be
 // restored, it wraps ErrDamaged, and Look returns the file's damaged bytes if they are

@@ -68,18 +68,18 @@ func (s *Shelf) Tell(f func(Note)) {
 	}
 }
 
-// Keep quarantines a file that is about to be replaced or removed, and records done as the
-// description of the repair.
-func (s *Shelf) Keep(path, done string) { s.add(path, Note{Done: done}, linkOrCopy) }
+// Keep quarantines a file that is about to be replaced or removed, and records the description
+// of the repair.
+func (s *Shelf) Keep(path, repair string) { s.add(path, Note{Done: repair}, linkOrCopy) }
 
 // Lose is like Keep, and also records that data was lost.
-func (s *Shelf) Lose(path, done string) { s.add(path, Note{Done: done, Lost: true}, linkOrCopy) }
+func (s *Shelf) Lose(path, repair string) { s.add(path, Note{Done: repair, Lost: true}, linkOrCopy) }
 
 // KeepOpen is Keep for a file that will be written in place.
-func (s *Shelf) KeepOpen(path, done string) { s.add(path, Note{Done: done}, copyBytes) }
+func (s *Shelf) KeepOpen(path, repair string) { s.add(path, Note{Done: repair}, copyBytes) }
 
 // LoseOpen is Lose for a file that will be written in place.
-func (s *Shelf) LoseOpen(path, done string) { s.add(path, Note{Done: done, Lost: true}, copyBytes) }
+func (s *Shelf) LoseOpen(path, repair string) { s.add(path, Note{Done: repair, Lost: true}, copyBytes) }
 
 func (s *Shelf) add(path string, n Note, copy func(from, to string) error) {
 	if s == nil {
@@ -93,16 +93,16 @@ func (s *Shelf) add(path string, n Note, copy func(from, to string) error) {
 }
 
 // Note records a repair without quarantining a file.
-func (s *Shelf) Note(path, done string) {
+func (s *Shelf) Note(path, repair string) {
 	if s != nil {
-		s.note(Note{File: s.relativePath(path), Done: done})
+		s.note(Note{File: s.relativePath(path), Done: repair})
 	}
 }
 
 // LoseNote is like Note, and also records that data was lost.
-func (s *Shelf) LoseNote(path, done string) {
+func (s *Shelf) LoseNote(path, repair string) {
 	if s != nil {
-		s.note(Note{File: s.relativePath(path), Done: done, Lost: true})
+		s.note(Note{File: s.relativePath(path), Done: repair, Lost: true})
 	}
 }
 
@@ -168,8 +168,8 @@ func copyBytes(from, to string) error {
 // sector is the smallest unit, in bytes, that a disk fails to read.
 const sector = 4096
 
-// ReadRotten reads a file that may have bad sectors. It returns zeros for each unreadable
-// sector, and their number in holes.
+// ReadRotten reads a file that may have bad sectors. It returns the contents with zeros for
+// each unreadable sector, and the number of such sectors.
 func ReadRotten(path string) (raw []byte, holes int, err error) { return ReadRottenInto(nil, path) }
 
 // ReadRottenInto is like ReadRotten, but reuses buf if its capacity suffices.
@@ -289,7 +289,8 @@ func (s *Shelf) read() (notes []Note) {
 	return notes
 }
 
-// Notes returns the recorded repairs, oldest first. Kept is set only if the copy still exists.
+// Notes returns the recorded repairs, oldest first. A note's field Kept is set only if the copy
+// still exists.
 func (s *Shelf) Notes() []Note {
 	s.mu.Lock()
 	defer s.mu.Unlock()

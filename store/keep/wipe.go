@@ -15,8 +15,8 @@ import (
 const lastExt = ".last"
 
 // Supersede is like Write for a file whose old contents must be unrecoverable, such as keys
-// encrypted with a previous password. It overwrites the old file, its copy, and their
-// quarantined copies in shelf, which may be nil. After a crash, Finish completes the
+// encrypted with a previous password. It overwrites the old file, its redundant copy, and their
+// copies in the quarantine (the Shelf, which may be nil). After a crash, Finish completes the
 // overwriting.
 //
 // Flash memory keeps old blocks for a while despite overwriting, so the caller should also make
@@ -95,13 +95,14 @@ func openToWipe(name string) (*os.File, error) {
 	return f, err
 }
 
-// wipeUnless wipes name, unless it is a hard link to the file live. Then it only removes the link.
-func wipeUnless(name, live string) error {
+// wipeUnless wipes the named file, unless it is a hard link to livePath, the file still in use.
+// In that case it only removes the link.
+func wipeUnless(name, livePath string) error {
 	info, err := os.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if other, oerr := os.Lstat(live); err == nil && oerr == nil && os.SameFile(info, other) {
+	if other, oerr := os.Lstat(livePath); err == nil && oerr == nil && os.SameFile(info, other) {
 		return os.Remove(name)
 	}
 	return Wipe(name)

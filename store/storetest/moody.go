@@ -9,7 +9,8 @@ type Moody struct {
 	// OnOp is called before each write, truncation, creation, rename and allocation. If it
 	// returns an error, the operation fails with that error.
 	OnOp func() error
-	// Room overrides the free space whenever it returns known.
+	// Room reports the simulated free space. If its second result is false, the real free space
+	// is used.
 	Room func() (bytes uint64, known bool)
 }
 

@@ -12,9 +12,9 @@ import (
 )
 
 // A vault stores its encrypted pages in two files, so that a page of the second can replace a
-// damaged page of the first. The second file reveals nothing more. Both hold the same
-// ciphertext, which becomes undecryptable once the anchor, the file with the key of the page
-// tree's root, has been overwritten.
+// damaged page of the first. The second file reveals nothing more than the first, because both
+// hold the same ciphertext. That ciphertext becomes undecryptable once the anchor, the file
+// with the key of the page tree's root, has been overwritten.
 //
 // A commit does not sync the second file, so a power cut can leave old pages in it. No key of
 // the current tree decrypts them, and the next Open rewrites them.
@@ -38,7 +38,7 @@ func (v *Vault) openMirror() *mirror {
 	return &mirror{file: f}
 }
 
-// with calls do with the file under the lock, and reports whether it succeeded.
+// with calls the function with the file, under the lock, and reports whether it succeeded.
 func (m *mirror) with(do func(vfs.File) error) bool {
 	if m == nil {
 		return false

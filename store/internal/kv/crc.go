@@ -31,8 +31,9 @@ func crcOf(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 // in one byte. In longer inputs too many other errors look like one.
 const maxByteRepair = 8 << 10
 
-// repairByCRC corrects the one byte of data that explains why its CRC differs from sum. It
-// reports false, and changes nothing, if no byte or several bytes explain it.
+// repairByCRC corrects the one byte of data that explains why its CRC differs from the stored
+// sum. It reports false, and changes nothing, if no byte explains the difference or if several
+// bytes each could.
 func repairByCRC(data []byte, sum uint32) bool {
 	type change struct {
 		at int

@@ -48,34 +48,35 @@ type healer struct {
 	full  bool // the disk is full, and the database will be opened read-only
 
 	// If dryRun is set, it is called for each repair that is needed, and no file is changed.
-	dryRun func(path, done string, lost bool)
+	// Its second argument describes the damage and the repair.
+	dryRun func(path, description string, lost bool)
 }
 
-// Examine calls tell for each repair that Open would make in dir, with the file, a description,
-// and whether data would be lost. It changes nothing. Its result is meaningless while the
-// database is open.
-func Examine(dir string, tell func(path, done string, lost bool)) error {
+// Examine calls the callback for each repair that Open would make in dir, with the file, a
+// description, and whether data would be lost. It changes nothing. Its result is meaningless
+// while the database is open.
+func Examine(dir string, tell func(path, description string, lost bool)) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return dryRunHealer(dir, tell).checkFiles()
 }
 
-func dryRunHealer(dir string, tell func(path, done string, lost bool)) healer {
+func dryRunHealer(dir string, tell func(path, description string, lost bool)) healer {
 	return healer{dir: dir, log: slog.New(slog.DiscardHandler), dryRun: tell}
 }
 
 // quarantine saves a file before a repair changes it, and reports whether the repair may
 // proceed. In a dry run it only reports the repair and returns false.
-func (h healer) quarantine(path, done string, lost bool) bool {
+func (h healer) quarantine(path, description string, lost bool) bool {
 	switch {
 	case h.dryRun != nil:
-		h.dryRun(path, done, lost)
+		h.dryRun(path, description, lost)
 		return false
 	case lost:
-		h.shelf.Lose(path, done)
+		h.shelf.Lose(path, description)
 	default:
-		h.shelf.Keep(path, done)
+		h.shelf.Keep(path, description)
 	}
 	return true
 }
@@ -162,20 +163,20 @@ func (h healer) checkLock() error {
 
 func (h healer) path(name string) string { return filepath.Join(h.dir, name) }
 
-// checkUnused checks a file that Badger needs but that holds none of our data, and removes it
-// if it is damaged, so that Badger recreates it. An intact file has at least size bytes, of
-// which the first zeros bytes are zero. An intact key registry has exactly size bytes and ends
-// in Badger's fixed text.
-func (h healer) checkUnused(path string, size, zeros int) error {
+// checkUnused checks a file that Badger needs but that holds none of our data. It removes the
+// file if it is damaged, so that Badger recreates it. An intact file has at least minSize
+// bytes, and starts with zeroPrefix zero bytes. An intact key registry has exactly minSize
+// bytes and ends in Badger's fixed text.
+func (h healer) checkUnused(path string, minSize, zeroPrefix int) error {
 	raw, holes, err := keep.ReadRotten(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if filepath.Base(path) == keysName {
-		if err == nil && holes == 0 && len(raw) == size && string(raw[16:]) == "Hello Badger" {
+		if err == nil && holes == 0 && len(raw) == minSize && string(raw[16:]) == "Hello Badger" {
 			return nil
 		}
-	} else if err == nil && holes == 0 && (len(raw) == 0 || len(raw) >= size) && allZero(raw[:min(zeros, len(raw))]) {
+	} else if err == nil && holes == 0 && (len(raw) == 0 || len(raw) >= minSize) && allZero(raw[:min(zeroPrefix, len(raw))]) {
 		if len(raw) > 0 {
 			return nil
 		}
@@ -194,8 +195,8 @@ func allZero(b []byte) bool {
 }
 
 // remove quarantines a file and removes it.
-func (h healer) remove(path, done string) error {
-	if !h.quarantine(path, done, false) {
+func (h healer) remove(path, description string) error {
+	if !h.quarantine(path, description, false) {
 		return nil
 	}
 	return os.RemoveAll(path)
@@ -231,13 +232,13 @@ func (h healer) checkLog(path string) error {
 }
 
 // replace quarantines a file and replaces it with data, or removes it if data is empty.
-func (h healer) replace(path string, data []byte, lost bool, done string) error {
+func (h healer) replace(path string, data []byte, lost bool, description string) error {
 	if lost {
 		if err := h.unsettle(); err != nil {
 			return err
 		}
 	}
-	if !h.quarantine(path, done, lost) {
+	if !h.quarantine(path, description, lost) {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && info.IsDir() {
@@ -368,11 +369,12 @@ func (h healer) readManifest(onDisk map[uint64]bool) (m manifest, changed bool, 
 	return m, true, nil
 }
 
-// adopt adds to m those of the later, unlisted tables that hold newer versions than all listed
-// ones, and reports whether it added any. The log from which such a table was made may be gone.
-// The other unlisted tables are left over from an interrupted compaction.
-func (h healer) adopt(m manifest, later []uint64) (changed bool) {
-	if len(later) == 0 {
+// adopt adds to m those of the unlisted tables that hold newer versions than all listed tables,
+// and reports whether it added any. Such a table may be the only copy of its data, because the
+// log from which it was made may be gone. The other unlisted tables are left over from an
+// interrupted compaction.
+func (h healer) adopt(m manifest, unlisted []uint64) (changed bool) {
+	if len(unlisted) == 0 {
 		return false
 	}
 	var listed uint64
@@ -380,7 +382,7 @@ func (h healer) adopt(m manifest, later []uint64) (changed bool) {
 		version, _ := h.newestIn(id)
 		listed = max(listed, version)
 	}
-	for _, id := range later {
+	for _, id := range unlisted {
 		if version, whole := h.newestIn(id); whole && version > listed {
 			m[id], changed = 0, true
 		}

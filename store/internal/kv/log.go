@@ -31,7 +31,8 @@ type logEntry struct {
 	fin      bool   // the entry commits the transaction
 }
 
-// parseEntry parses the entry at the start of b. ok is false if there is none or its CRC is wrong.
+// parseEntry parses the entry at the start of b. It returns false if there is none or its CRC
+// is wrong.
 func parseEntry(b []byte) (e logEntry, ok bool) {
 	body, ok := entryBody(b)
 	if !ok || crcOf(b[:body]) != binary.BigEndian.Uint32(b[body:]) {
@@ -88,11 +89,11 @@ func walkLog(raw []byte, visit func(key []byte, v y.ValueStruct)) {
 	}
 }
 
-// decodeEntry decodes an entry whose CRC is correct. body is its length without the CRC.
-func decodeEntry(b []byte, body int) (e logEntry, ok bool) {
-	key, value := splitEntry(b[:body])
+// decodeEntry decodes an entry whose CRC is correct. bodyLen is its length without the CRC.
+func decodeEntry(b []byte, bodyLen int) (e logEntry, ok bool) {
+	key, value := splitEntry(b[:bodyLen])
 	// Badger writes a version as its complement, so that the newest comes first.
-	e = logEntry{to: body + 4, txn: ^binary.BigEndian.Uint64(key[len(key)-8:]), fin: b[0]&bitFin != 0}
+	e = logEntry{to: bodyLen + 4, txn: ^binary.BigEndian.Uint64(key[len(key)-8:]), fin: b[0]&bitFin != 0}
 	if e.fin {
 		committed, err := strconv.ParseUint(string(value), 10, 64)
 		return e, err == nil && committed == e.txn
@@ -174,14 +175,14 @@ func looksLikeLogEnd(b []byte) bool {
 	return true
 }
 
-// nextEntry returns the offset of the first intact entry at or after at, or -1.
-func nextEntry(raw []byte, at int) int {
-	for ; at < len(raw); at++ {
-		if raw[at] == 0 {
+// nextEntry returns the offset of the first intact entry at or after the given offset, or -1.
+func nextEntry(raw []byte, offset int) int {
+	for ; offset < len(raw); offset++ {
+		if raw[offset] == 0 {
 			continue
 		}
-		if _, ok := parseEntry(raw[at:]); ok {
-			return at
+		if _, ok := parseEntry(raw[offset:]); ok {
+			return offset
 		}
 	}
 	return -1

@@ -70,7 +70,8 @@ func repairHead(b []byte) bool {
 }
 
 // manifestSet returns the change set at the start of b, or nil if b ends before the set does.
-// changed reports that a byte was corrected. ok is false if the set is damaged beyond repair.
+// The second result reports that a byte was corrected. The third is false if the set is damaged
+// beyond repair.
 func manifestSet(b []byte) (set []byte, changed, ok bool) {
 	n, sum := int64(binary.BigEndian.Uint32(b)), binary.BigEndian.Uint32(b[4:])
 	rest := b[8:]

@@ -190,8 +190,8 @@ func (d *DB) leaveStandIn() (db *badger.DB, err error) {
 			break
 		}
 	}
-	// If the files were damaged further in the meantime, the marker stays, and the next start
-	// restores consistency.
+	// If the files were damaged further in the meantime, the marker file that Unsettled checks
+	// stays, and the next start restores consistency.
 	if err == nil && !s.unsettled && slices.Equal(found.repairs, s.found.repairs) {
 		err = d.settleFiles()
 	}

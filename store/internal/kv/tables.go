@@ -115,8 +115,9 @@ func indexOf(b []byte) ([]byte, bool) {
 // blockBody is the counterpart of indexOf for a block, whose sum covers all of b.
 func blockBody(b []byte) ([]byte, bool) { return b, len(b) >= 8 }
 
-// checkSum verifies the checksum at the end of b, and returns the bytes that it covers, which
-// find locates. It corrects a single changed byte in those bytes or in the trailer.
+// checkSum verifies the checksum at the end of b, and returns the bytes that it covers. The
+// callback locates those bytes in the part of b before the checksum. checkSum corrects a single
+// changed byte in them or in the trailer.
 func checkSum(b []byte, find func([]byte) ([]byte, bool)) (covered []byte, changed, ok bool) {
 	var sum uint32
 	locate := func() bool {
@@ -234,8 +235,8 @@ func findBlocks(raw []byte) (spans []span) {
 // longestBlock is the size of a block that holds one entry with the longest key and value.
 const longestBlock = MaxKey + MaxValue + 4<<10
 
-// blockAt returns the size of the intact block at the start of b. If there is none, size is 0,
-// and end is the first offset at which a damaged block may end, or 0.
+// blockAt returns the size of the intact block at the start of b. If there is none, the size is
+// 0, and the second result is the first offset at which a damaged block may end, or 0.
 func blockAt(b []byte) (size, end int) {
 	for at := 16; at <= min(len(b), longestBlock); at++ {
 		if n := b[at-1]; n < 2 || n > 6 || b[at-2]|b[at-3]|b[at-4] != 0 || b[at-4-int(n)] != sumTag {
