@@ -37,14 +37,14 @@ var (
 
 const (
 	magic          = "outrider-backup"
-	version        = 1 // one encrypted stream, as releases 2 and 3 wrote
-	stripedVersion = 2 // with parity
+	version        = 1 // format 1: one encrypted stream, as releases 2 and 3 wrote
+	stripedVersion = 2 // format 2: with parity, so that damage can be repaired
 
 	chunkSize    = 64 << 10 // bytes of plaintext in an encrypted chunk
 	lastChunk    = 1 << 31  // flag in the length field of the last chunk
 	maxLockedKey = 1 << 10  // bytes of the password-encrypted key
 	maxHead      = 16 << 10 // bytes of an encoded recordHeader
-	maxName      = 4096
+	maxName      = 4096     // bytes of an entry's name
 	maxNames     = 64 << 20 // bytes of all names together
 	// MaxFiles is the most entries a backup can have.
 	MaxFiles = 4 << 20
@@ -96,10 +96,10 @@ type recordHeader struct {
 	Taken   int64  `cbor:"8,keyasint,omitempty"` // ms since 1970
 	Program string `cbor:"9,keyasint,omitempty"`
 
-	// Only in format 2.
+	// The following fields exist only in format 2, which stores files in compressed pieces.
 	Offset     int64 `cbor:"10,keyasint,omitempty"` // of the piece within its file
 	Packed     int   `cbor:"11,keyasint,omitempty"` // bytes of the compressed piece that follows
-	Essential  bool  `cbor:"12,keyasint,omitempty"` // the entry is written twice
+	Essential  bool  `cbor:"12,keyasint,omitempty"` // the entry is important, and so is written twice
 	Essentials int   `cbor:"13,keyasint,omitempty"` // for kindInfo: the number of essential entries
 }
 
@@ -135,7 +135,7 @@ func checkName(name string) error {
 }
 
 // newCipher returns the AES-GCM cipher of one backup. The key is used for nothing else, so a
-// chunk's number can serve as its nonce.
+// chunk's number can serve as the chunk's nonce.
 func newCipher(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -162,6 +162,7 @@ func newKey(ctx context.Context, password []byte, cost kdf.Params) (aead cipher.
 	return aead, locked, err
 }
 
+// openKey decrypts a backup's key, which newKey encrypted under the password.
 func openKey(ctx context.Context, password, locked []byte) ([]byte, error) {
 	key, err := kdf.Unlock(ctx, password, locked, lockAAD)
 	switch {

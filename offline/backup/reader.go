@@ -21,12 +21,13 @@ type Reader struct {
 	close func()
 	in    io.Reader // the decrypted, decompressed stream
 	left  int64     // unread bytes of the current entry
-	files int
-	bytes int64
+	files int       // entries read so far
+	bytes int64     // bytes of content read so far
 }
 
-// Open begins to read a backup of either format. Damage that parity repairs goes unnoticed,
-// and any other is an error. Use Scan to read what is left of a damaged backup.
+// Open begins to read a backup of either format. Format 2 has parity data, and damage that the
+// parity repairs is not reported. Any other damage is an error. Use Scan to read what is left
+// of a damaged backup.
 func Open(ctx context.Context, r io.Reader, password []byte) (*Reader, error) {
 	start := make([]byte, len(magic)+3)
 	n, err := io.ReadFull(r, start)
@@ -210,6 +211,7 @@ func (o *chunkDecrypter) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// next reads and decrypts one chunk into o.rest.
 func (o *chunkDecrypter) next() error {
 	var size [4]byte
 	if _, err := io.ReadFull(o.r, size[:]); err != nil {

@@ -19,8 +19,8 @@ import (
 type Writer struct {
 	chunks *chunkEncrypter
 	zip    *zstd.Encoder
-	files  int
-	bytes  int64
+	files  int   // entries written so far
+	bytes  int64 // bytes of content written so far
 }
 
 // Create starts a backup that is encrypted with password. cost sets the work of the password
@@ -97,9 +97,9 @@ const parallelChunks = 4
 type chunkEncrypter struct {
 	w     io.Writer
 	aead  cipher.AEAD
-	chunk uint64 // number of the next chunk
-	buf   []byte // plaintext that is not yet encrypted
-	out   [parallelChunks][]byte
+	chunk uint64                 // number of the next chunk
+	buf   []byte                 // plaintext that is not yet encrypted
+	out   [parallelChunks][]byte // reusable buffers for the encrypted chunks
 }
 
 func (s *chunkEncrypter) Write(p []byte) (int, error) {
@@ -117,9 +117,9 @@ func (s *chunkEncrypter) Write(p []byte) (int, error) {
 	return total, nil
 }
 
-// flush encrypts and writes the buffered chunks. last is lastChunk at the end of the stream,
-// otherwise 0.
-func (s *chunkEncrypter) flush(last uint32) error {
+// flush encrypts and writes the buffered chunks. finalFlag is lastChunk at the end of the
+// stream, and otherwise 0.
+func (s *chunkEncrypter) flush(finalFlag uint32) error {
 	chunks := max(1, (len(s.buf)+chunkSize-1)/chunkSize)
 	var workers sync.WaitGroup
 	for i := range chunks {
@@ -127,7 +127,7 @@ func (s *chunkEncrypter) flush(last uint32) error {
 			plain := s.buf[i*chunkSize : min((i+1)*chunkSize, len(s.buf))]
 			length := uint32(len(plain))
 			if i == chunks-1 {
-				length |= last
+				length |= finalFlag
 			}
 			head := binary.BigEndian.AppendUint32(s.out[i][:0], length)
 			s.out[i] = s.aead.Seal(head, nonce(s.chunk+uint64(i)), plain, head)

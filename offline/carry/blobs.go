@@ -40,7 +40,7 @@ func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap,
 	var ops []Op
 	if b != nil && b.desc != d {
 		if b.have.Count() > 0 {
-			return nil, ErrVerify // a root commits to its length
+			return nil, ErrVerify // a Merkle root fixes the blob's length, so the new descriptor is wrong
 		}
 		ops = append(ops, Op{Kind: kindDropBlob, Key: d.Root[:]}) // no leaf has confirmed the old descriptor
 	}
@@ -94,9 +94,9 @@ func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	return m.commitBlob(b, nil)
 }
 
-// commitBlob writes the blob's pending proofs and then ops, with one sync.
+// commitBlob writes the blob's pending proofs, and then the operations in ops, with one sync.
 func (m *Medium) commitBlob(b *blobState, ops []Op) error {
-	var txns [][]Op // one each: a proof is read with its whole transaction
+	var txns [][]Op // one transaction for each proof, because reading a proof reads its whole transaction
 	for _, group := range slices.Sorted(maps.Keys(b.pendingProofs)) {
 		txns = append(txns, []Op{{Kind: kindProof, Key: b.desc.Root[:], Data: b.pendingProofs[group], First: uint32(group)}})
 	}
@@ -303,7 +303,8 @@ func (m *Medium) AppendLeaf(dst []byte, root blob.Root, leaf int) ([]byte, error
 	}
 	if err != nil {
 		b.have.Clear(leaf)
-		// The next node that has the leaf then writes it again. If this fails, the next reader finds the damage.
+		// Record the loss, so that the next node that has the leaf writes it again. If
+		// recording fails, the next reader finds the damage anew.
 		_ = m.commit([][]Op{{{Kind: kindLostLeaf, Key: root[:], First: uint32(leaf)}}})
 		_ = m.parts.read.close() // the file may have been replaced
 		return nil, errors.Join(ErrNotFound, err)

@@ -45,9 +45,9 @@ const (
 	partSize        = 1 << 30  // of a blob's leaves in one file
 	minCompactBytes = 1 << 20  // logs with less garbage than this are not compacted
 	MaxKey          = 256      // of a value's name
-	MaxValue        = 4 << 10  // of a value
+	MaxValue        = 4 << 10  // of a value, a named entry that KindValue stores
 	MaxValues       = 4096     // number of values
-	MaxMeta         = 256      // of the mesh agent's metadata for a bundle
+	MaxMeta         = 256      // of Meta, the data that the mesh's forwarding agent keeps about a bundle
 	MaxLeaves       = 64 << 20 // number of leaves in all blobs together: 1 TiB
 )
 

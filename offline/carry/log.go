@@ -13,7 +13,7 @@ import (
 )
 
 // frameHeaderSize is the length of a frame's header. A log file is a sequence of frames, each
-// of which holds one transaction:
+// of which holds one transaction. The numbers are sizes in bytes:
 //
 //	length 4 | CRC-32C of the body 4 | CRC-32C of these 8 and the log's number 4 | body
 //
@@ -37,7 +37,7 @@ func headerChecksum(head []byte, log uint32) uint32 {
 	return crc32.Update(sum, castagnoli, binary.BigEndian.AppendUint32(nil, log))
 }
 
-// appendFrame encodes one transaction for log.
+// appendFrame appends one transaction to dst, encoded as a frame of the log with the given number.
 func appendFrame(dst []byte, log uint32, ops []Op) ([]byte, error) {
 	body, err := identity.Marshal(ops)
 	if err != nil {
@@ -79,10 +79,11 @@ func bodyLength(head []byte, log uint32) (int, error) {
 	return int(n), nil
 }
 
-// scan calls each for every valid transaction of a log, in order. It returns the end offset of
-// the last frame and the damage found before it. After invalid bytes, it searches for the next
-// frame. Invalid bytes at the very end are an interrupted write and do not count as damage.
-func scan(file io.Reader, log uint32, each func(opLocation, []Op)) (end int64, lost Damage, err error) {
+// scan calls visit for every valid transaction of a log, in order. It returns the end offset of
+// the last frame and the damage found before that offset. After invalid bytes, it searches for
+// the next frame. Invalid bytes at the very end are an interrupted write and do not count as
+// damage.
+func scan(file io.Reader, log uint32, visit func(opLocation, []Op)) (end int64, lost Damage, err error) {
 	r := bufio.NewReaderSize(file, frameHeaderSize+MaxFrame)
 	for at, skipped := int64(0), int64(0); ; {
 		length, ops, err := peekFrame(r, log)
@@ -102,7 +103,7 @@ func scan(file io.Reader, log uint32, each func(opLocation, []Op)) (end int64, l
 		if err != nil {
 			lost.Frames++
 		} else {
-			each(opLocation{log: log, offset: at, length: length}, ops)
+			visit(opLocation{log: log, offset: at, length: length}, ops)
 		}
 		at += int64(length)
 		end = at

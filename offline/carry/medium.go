@@ -39,7 +39,7 @@ const (
 type label struct {
 	id      identity.NodeID
 	network identity.NetworkID
-	epoch   [8]byte
+	epoch   [8]byte // random; chosen when the store was created
 }
 
 func (l label) encode() []byte {
@@ -75,8 +75,8 @@ type Medium struct {
 	newest   uint32              // number of the log that is appended to
 	broken   error               // once set, all writes fail with it
 	full     bool                // a write was refused for lack of space since Open
-	lost     Damage
-	proof    *blob.GroupProof // cached proof of the group written or read last
+	lost     Damage              // corrupt data found by Open
+	proof    *blob.GroupProof    // cached proof of the group written or read last
 	proofKey proofKey
 	parts    openParts
 }
@@ -348,7 +348,7 @@ func (m *Medium) Full() bool {
 // ID returns the drive's node ID in the mesh, chosen at random when the store was created.
 func (m *Medium) ID() identity.NodeID { return m.label.id }
 
-// MaxRoot bounds a root record, in bytes.
+// MaxRoot is the maximum size in bytes of a root record, the signed record of a network's root key.
 const MaxRoot = 8 << 10
 
 // Root returns the network's root record, or nil if the drive has none. A node that has joined
@@ -450,6 +450,7 @@ func (m *Medium) checkTxns(txns [][]Op) error {
 	return nil
 }
 
+// write writes buf at the given offset of the newest log, and syncs the log.
 func (m *Medium) write(buf []byte, at int64) error {
 	f := m.logs[m.newest]
 	if _, err := f.WriteAt(buf, at); err != nil {
@@ -465,7 +466,8 @@ func (m *Medium) write(buf []byte, at int64) error {
 	return nil
 }
 
-// Bundles yields the stored bundles, without payloads, in no particular order.
+// Bundles yields the stored bundles (the mesh's encrypted messages), without payloads, in no
+// particular order.
 func (m *Medium) Bundles() iter.Seq[Record] {
 	m.mu.Lock()
 	list := make([]Record, 0, len(m.state.bundles))
@@ -476,7 +478,7 @@ func (m *Medium) Bundles() iter.Seq[Record] {
 	return slices.Values(list)
 }
 
-// Purges yields all purge records.
+// Purges yields all purge records, the proofs that a bundle may be deleted.
 func (m *Medium) Purges() iter.Seq[Purge] {
 	m.mu.Lock()
 	list := make([]Purge, 0, len(m.state.purges))

@@ -8,12 +8,13 @@ import (
 )
 
 // openParts caches the part files (which hold a blob's chunks) that were last written and last
-// read, because chunks are accessed in runs. Medium.mu guards write and read.
+// read, because chunks are accessed in runs. Medium.mu guards the fields write and read.
 type openParts struct {
 	write, read openPart
 	syncing     sync.Mutex // held by Sync, and taken before Medium.mu
 }
 
+// An openPart caches one open part file. Its file is nil if the cache is empty.
 type openPart struct {
 	root blob.Root
 	part int

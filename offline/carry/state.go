@@ -12,13 +12,13 @@ import (
 // blob leaves (file chunks) stay on the drive.
 type state struct {
 	bundles          map[bundle.ID]*Record
-	purges           map[bundle.ID]*Purge
+	purges           map[bundle.ID]*Purge // proofs that a bundle may be deleted
 	values           map[string][]byte
 	blobs            map[blob.Root]*blobState
 	leaves           int   // total leaves of all blobs, present or not
 	liveBytes        int64 // approximate bytes of log that are still needed
 	snapshotComplete bool  // the snapshot's end marker was read
-	fromSnapshot     bool  // the state began with a snapshot log
+	fromSnapshot     bool  // the state began with a snapshot, a log that replaces all earlier logs
 }
 
 // blobState tracks which leaves and Merkle proofs of one blob are on the drive.

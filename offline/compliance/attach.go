@@ -25,11 +25,11 @@ type Attachment struct {
 }
 
 // Attach writes a file into the attachments directory and returns when it is on disk. The file
-// name includes at, the message's time, so that a retry after a crash finds the same file and
-// does not write it twice. An existing file with that name and content is reused. If its
-// content differs, the timestamp in the name is advanced by a millisecond.
-func (j *Journal) Attach(at time.Time, name string, content io.Reader) (Attachment, error) {
-	a, err := j.attach(at, name, content)
+// name includes messageTime, so that a retry after a crash finds the same file and does not
+// write it twice. An existing file with that name and content is reused. If its content
+// differs, the timestamp in the name is advanced by a millisecond.
+func (j *Journal) Attach(messageTime time.Time, name string, content io.Reader) (Attachment, error) {
+	a, err := j.attach(messageTime, name, content)
 	if err != nil {
 		return a, fmt.Errorf("compliance: write attachment: %w", wrapDiskFull(err))
 	}
@@ -76,7 +76,7 @@ func (j *Journal) commitAttachment(a Attachment, part *keep.Pending, at time.Tim
 	return a, fmt.Errorf("%d files of this name in one second", maxNameAttempts)
 }
 
-// matchesFileOnDisk reports whether the file at a.Path has the size and hash of a.
+// matchesFileOnDisk reports whether the file at a.Path has the size a.Size and the hash a.SHA256.
 func matchesFileOnDisk(a Attachment) bool {
 	f, err := os.Open(a.Path)
 	if err != nil {

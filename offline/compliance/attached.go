@@ -60,14 +60,14 @@ func (o Options) OpenCopy(r *Record) (*os.File, error) {
 	return os.Open(path)
 }
 
-// findAttachment returns the current path of the attachment that was written to the path
-// recorded, or fs.ErrNotExist. The archive may have been moved, so the file is looked up by its
-// base name in the attachments directory.
+// findAttachment returns the current path of an attachment, or fs.ErrNotExist. recordedPath is
+// the path in the attachment's record. The archive may have been moved, so the file is looked
+// up by its base name in the attachments directory.
 //
 // The recorded path itself is tried only if o.Attachments is empty and the path is not inside
 // an archive. Otherwise a copied archive would use the attachments of the original.
-func (o *Options) findAttachment(recorded string) (string, error) {
-	name := filepath.Base(recorded)
+func (o *Options) findAttachment(recordedPath string) (string, error) {
+	name := filepath.Base(recordedPath)
 	if name == "." || name == ".." || name == "/" {
 		return "", fs.ErrNotExist
 	}
@@ -75,8 +75,8 @@ func (o *Options) findAttachment(recorded string) (string, error) {
 	switch {
 	case o.Attachments != "":
 		places = append([]string{filepath.Join(o.Attachments, name)}, places...)
-	case filepath.IsAbs(recorded) && recorded == filepath.Clean(recorded) && !o.isInsideArchive(filepath.Dir(recorded)):
-		places = append(places, recorded)
+	case filepath.IsAbs(recordedPath) && recordedPath == filepath.Clean(recordedPath) && !o.isInsideArchive(filepath.Dir(recordedPath)):
+		places = append(places, recordedPath)
 	}
 	for _, p := range places {
 		if _, err := os.Lstat(p); !isMissingFile(err) {

@@ -22,13 +22,14 @@ type Person struct {
 	Name string `json:"name"`
 }
 
-// Event kinds of the Network book. Each event gives the state of its subject from then on. The
-// comments name the subject, and the contents of People and Facts.
+// Event kinds of the Network book, the part of the audit log that describes the network. Each
+// event gives the state of its subject from then on. Each comment first names Event.Subject,
+// and then the contents of People and Facts.
 const (
 	EventPerson   = "person"   // a user's id; facts: state, since, role, key, devices
 	EventPolicy   = "policy"   // a group's name; people: its members; facts: version, state, issuer, made, forbids, rooms, reader, body
 	EventAudience = "audience" // an id that messages refer to; people: the users they were encrypted for
-	EventGap      = "gap"      // epoch/device: one device's messages in a conversation; facts: missing, and unopened if the epoch is zero
+	EventGap      = "gap"      // "epoch/device": one device's messages under one conversation key; facts: missing, and unopened if the epoch is zero
 	EventNode     = "node"     // a node's id; see NodeProof; facts: name, runs, lacking, heard, earlier_release, removed
 )
 
@@ -50,11 +51,12 @@ const (
 // MaxAct is the maximum length in bytes of a line in the Acts book.
 const MaxAct = 16 << 10
 
-// NewEvent returns an audit log record for e, with words as its text. The record's id is
-// derived from e.Kind, e.Subject and distinction, so events that agree in these are duplicates.
-func NewEvent(at time.Time, words string, e Event, distinction ...string) *Record {
+// NewEvent returns an audit log record for e. The parameter text becomes its Message. The
+// record's id is derived from e.Kind, e.Subject and the strings in distinction, so events that
+// agree in these are duplicates.
+func NewEvent(at time.Time, text string, e Event, distinction ...string) *Record {
 	h := sha256.Sum256([]byte(strings.Join(append([]string{e.Kind, e.Subject}, distinction...), "\x00")))
-	r := &Record{MsgType: TypeEvent, MessageID: hex.EncodeToString(h[:16]), Message: words, Outrider: &Extensions{Event: &e}}
+	r := &Record{MsgType: TypeEvent, MessageID: hex.EncodeToString(h[:16]), Message: text, Outrider: &Extensions{Event: &e}}
 	r.SetTime(at)
 	return r
 }

@@ -15,7 +15,7 @@ type Glimpse struct {
 	Time         int64  // microseconds since 1970
 	ID, About    Key    // the record's message_id, and Record.About
 	Conversation Key
-	Audience     Key
+	Audience     Key    // id of the set of users for whom the message was encrypted
 	People       [4]Key // names and ids of sender and receiver
 	ChangesRoom  bool   // Record.ChangesRoom
 	Words        []byte // Record.Words

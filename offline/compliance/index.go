@@ -17,9 +17,10 @@ import (
 	"outrider/store/keep"
 )
 
-// Each journal file has an index file: an indexHeader, then a Glimpse of every record. The
-// index is named after the hash of the journal file's first line, so it stays valid when that
-// file is rotated. It is not signed, and only Scan uses it.
+// Each journal file has an index file: an indexHeader, then a Glimpse (a short summary for
+// searches) of every record. The index is named after the hash of the journal file's first
+// line, so the index stays valid when the journal file is rotated. The index is not signed, and
+// only Scan uses it.
 
 const indexFolder = "index"
 
@@ -61,9 +62,9 @@ func readIndexHeader(index, journal *os.File) (c indexHeader) {
 	return c
 }
 
-// eachIndexed calls do for each journal file that has a complete line, with the path of the
+// eachIndexed calls visit for each journal file that has a complete line, with the path of the
 // file's index, which need not exist.
-func (o *Options) eachIndexed(do func(journal *os.File, index string) error) error {
+func (o *Options) eachIndexed(visit func(journal *os.File, index string) error) error {
 	seen := map[string]bool{}
 	_, err := o.eachFile(func(f *os.File, _ string) error {
 		first, _, err := readLine(bufio.NewReader(f), MaxRecord)
@@ -71,19 +72,19 @@ func (o *Options) eachIndexed(do func(journal *os.File, index string) error) err
 			return nil
 		}
 		name := hashOf(first)[:32]
-		if err != nil || seen[name] { // an earlier copy, as in eachLineOf
+		if err != nil || seen[name] { // skip a file that duplicates an earlier one, as eachLineOf does
 			return err
 		}
 		seen[name] = true
-		return do(f, filepath.Join(o.Dir, indexFolder, name))
+		return visit(f, filepath.Join(o.Dir, indexFolder, name))
 	})
 	return err
 }
 
-// eachRecordFrom calls do for each record of f from offset at. It skips lines that are too
-// long, malformed or incomplete.
-func eachRecordFrom(f *os.File, at int64, do func(at int64, line []byte, r *Record) error) error {
-	in := bufio.NewReaderSize(io.NewSectionReader(f, at, 1<<62), MaxRecord+1)
+// eachRecordFrom calls visit for each record of f, starting at offset. It skips lines that are
+// too long, malformed or incomplete.
+func eachRecordFrom(f *os.File, offset int64, visit func(offset int64, line []byte, r *Record) error) error {
+	in := bufio.NewReaderSize(io.NewSectionReader(f, offset, 1<<62), MaxRecord+1)
 	for long := false; ; {
 		line, err := in.ReadSlice('\n')
 		switch {
@@ -97,12 +98,12 @@ func eachRecordFrom(f *os.File, at int64, do func(at int64, line []byte, r *Reco
 			long = false
 		default:
 			if r, err := Parse(line[:len(line)-1]); err == nil {
-				if err := do(at, line[:len(line)-1], r); err != nil {
+				if err := visit(offset, line[:len(line)-1], r); err != nil {
 					return err
 				}
 			}
 		}
-		at += int64(len(line))
+		offset += int64(len(line))
 	}
 }
 
@@ -185,15 +186,15 @@ func extendIndex(journal *os.File, path string) (err error) {
 	return binary.Write(io.NewOffsetWriter(index, 0), littleEndian, c)
 }
 
-// Scan calls each, in journal order, for the records whose Glimpse the filter may accepts. It
+// Scan calls visit, in journal order, for every record whose Glimpse is accepted by filter. It
 // does not verify the records.
-func (o Options) Scan(may func(*Glimpse) bool, each func(line []byte, r *Record) error) error {
+func (o Options) Scan(filter func(*Glimpse) bool, visit func(line []byte, r *Record) error) error {
 	o.defaults()
 	if o.isMissingBook() {
 		return nil
 	}
 	err := o.eachIndexed(func(journal *os.File, path string) error {
-		covered, err := scanIndex(journal, path, may, each)
+		covered, err := scanIndex(journal, path, filter, visit)
 		if errors.Is(err, ErrIndex) {
 			err = errors.Join(err, os.Remove(path))
 		}
@@ -201,8 +202,8 @@ func (o Options) Scan(may func(*Glimpse) bool, each func(line []byte, r *Record)
 			return err
 		}
 		return eachRecordFrom(journal, covered, func(at int64, line []byte, r *Record) error {
-			if g := glimpseOf(r, at, len(line)); may(&g) {
-				return each(line, r)
+			if g := glimpseOf(r, at, len(line)); filter(&g) {
+				return visit(line, r)
 			}
 			return nil
 		})
@@ -215,7 +216,7 @@ func (o Options) Scan(may func(*Glimpse) bool, each func(line []byte, r *Record)
 
 // scanIndex does the work of Scan for the indexed part of one journal file, and returns the
 // length of that part in bytes.
-func scanIndex(journal *os.File, path string, may func(*Glimpse) bool, each func([]byte, *Record) error) (covered int64, err error) {
+func scanIndex(journal *os.File, path string, filter func(*Glimpse) bool, visit func([]byte, *Record) error) (covered int64, err error) {
 	index, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return 0, nil // no index: the caller reads the journal file
@@ -233,7 +234,7 @@ func scanIndex(journal *os.File, path string, may func(*Glimpse) bool, each func
 		size := g.read(buf.Bytes())
 		for ; size > 0; size = g.read(buf.Bytes()) {
 			buf.Next(size)
-			if !may(&g) {
+			if !filter(&g) {
 				continue
 			}
 			line = append(line[:0], make([]byte, g.length)...)
@@ -244,7 +245,7 @@ func scanIndex(journal *os.File, path string, may func(*Glimpse) bool, each func
 			if err != nil {
 				return 0, ErrIndex
 			}
-			if err := each(line, r); err != nil {
+			if err := visit(line, r); err != nil {
 				return 0, err
 			}
 		}

@@ -34,7 +34,7 @@ type Options struct {
 	Now         func() time.Time
 	Trust       func(Signer) bool // selects the signers that Verify accepts; nil accepts all
 
-	book Book // the audit log that these options address; empty for the journal of messages
+	book Book // the part of the audit log that these options address; empty for the journal of messages
 }
 
 func (o *Options) defaults() {
@@ -57,10 +57,10 @@ type Head struct {
 
 // A Journal appends records to an archive. It is not safe for concurrent use.
 type Journal struct {
-	o         Options
+	o         Options // the archive's location and format
 	file      *os.File
-	size      int64
-	head      Head
+	size      int64       // bytes in file
+	head      Head        // the last record
 	recentIDs recentIDSet // message ids of the newest records
 	tornBytes int64       // length of the incomplete last line that Open removed
 	fatalErr  error       // set once further writing is unsafe
@@ -71,8 +71,8 @@ type Journal struct {
 	signedAt   time.Time // time of that signature
 }
 
-// A recentIDSet remembers the newest ids, between recentIDs and twice as many. It is bounded
-// because an archiver runs for years.
+// A recentIDSet remembers the newest message ids: at least the last recentIDs of them, and at
+// most twice as many. It is bounded because an archiver runs for years.
 type recentIDSet struct{ current, previous map[string]bool }
 
 const recentIDs = 1 << 16
@@ -205,7 +205,7 @@ func (j *Journal) lockAndRecover() error {
 func (o *Options) removeTempFiles() error {
 	var all []error
 	pruned := pruneTemp
-	if o.book != "" { // the books share a directory, and another book may be being pruned
+	if o.book != "" { // the audit log's journals (books) share a directory, and a prune of another one may be running
 		pruned += o.Prefix
 	}
 	for _, dirAndPrefix := range [][2]string{{o.Dir, pruned}, {o.Attachments, attachTemp}} {
@@ -270,7 +270,7 @@ func (j *Journal) loadRecent() error {
 		return err
 	}
 	left := int64(recentBytes)
-	if j.o.book == Acts { // every command opens this book, and acts are never appended twice
+	if j.o.book == Acts { // every command opens the log of actions on the archive, whose records are never appended twice
 		left = 16 * MaxAct
 	}
 	if j.size < left && len(rotated) > 0 {

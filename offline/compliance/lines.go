@@ -22,7 +22,7 @@ type linePos struct {
 type journalLine struct {
 	linePos
 	text  []byte // without its line feed; valid until the next one is read
-	whole bool   // not longer than a record can be
+	whole bool   // the line is no longer than MaxRecord
 	state lineState
 }
 
@@ -34,16 +34,16 @@ const (
 	lineRepeated                  // the first line of a file that duplicates an earlier file; the rest is skipped
 )
 
-// eachLine calls do for every line of the journal in the order of writing, and returns the
+// eachLine calls visit for every line of the journal in the order of writing, and returns the
 // number of files.
-func (o *Options) eachLine(do func(journalLine) error) (files int, err error) {
+func (o *Options) eachLine(visit func(journalLine) error) (files int, err error) {
 	firstLines := map[[32]byte]bool{}
-	return o.eachFile(func(f *os.File, name string) error { return eachLineOf(f, name, firstLines, do) })
+	return o.eachFile(func(f *os.File, name string) error { return eachLineOf(f, name, firstLines, visit) })
 }
 
-// eachFile calls do for each journal file, oldest first. A missing directory is an error, so
+// eachFile calls visit for each journal file, oldest first. A missing directory is an error, so
 // that an unmounted attachments directory is not mistaken for deleted attachments.
-func (o *Options) eachFile(do func(f *os.File, name string) error) (files int, err error) {
+func (o *Options) eachFile(visit func(f *os.File, name string) error) (files int, err error) {
 	for _, dir := range []string{o.Dir, o.Attachments} {
 		if st, err := os.Stat(dir); dir != "" && (errors.Is(err, fs.ErrNotExist) || err == nil && !st.IsDir()) {
 			return 0, fmt.Errorf("%s: %w", dir, ErrNoFolder)
@@ -72,7 +72,7 @@ func (o *Options) eachFile(do func(f *os.File, name string) error) (files int, e
 		}
 		if !sameFile(f, current) {
 			files++
-			err = do(f, filepath.Base(path))
+			err = visit(f, filepath.Base(path))
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return files, err
@@ -81,7 +81,7 @@ func (o *Options) eachFile(do func(f *os.File, name string) error) (files int, e
 	if current == nil {
 		return files, nil
 	}
-	return files + 1, do(current, filepath.Base(o.current()))
+	return files + 1, visit(current, filepath.Base(o.current()))
 }
 
 func sameFile(a, b *os.File) bool {
@@ -93,10 +93,10 @@ func sameFile(a, b *os.File) bool {
 	return errx == nil && erry == nil && os.SameFile(x, y)
 }
 
-// eachLineOf calls do for the lines of one file. firstLines holds the hashes of the first lines
-// of earlier files, to detect duplicates: if an archive is copied during a rotation, the copy
-// can contain the same file under two names.
-func eachLineOf(f io.Reader, name string, firstLines map[[32]byte]bool, do func(journalLine) error) error {
+// eachLineOf calls visit for the lines of one file. firstLines holds the hashes of the first
+// lines of earlier files, to detect duplicates: if an archive is copied during a rotation, the
+// copy can contain the same file under two names.
+func eachLineOf(f io.Reader, name string, firstLines map[[32]byte]bool, visit func(journalLine) error) error {
 	in := bufio.NewReaderSize(f, 64<<10)
 	for n := 1; ; n++ {
 		text, whole, err := readLine(in, MaxRecord)
@@ -106,7 +106,7 @@ func eachLineOf(f io.Reader, name string, firstLines map[[32]byte]bool, do func(
 			return nil
 		case errors.Is(err, io.EOF):
 			l.state = lineTorn
-			return do(l)
+			return visit(l)
 		case err != nil:
 			return err
 		}
@@ -114,18 +114,18 @@ func eachLineOf(f io.Reader, name string, firstLines map[[32]byte]bool, do func(
 			h := sha256.Sum256(text)
 			if firstLines[h] {
 				l.state = lineRepeated
-				return do(l)
+				return visit(l)
 			}
 			firstLines[h] = true
 		}
-		if err := do(l); err != nil {
+		if err := visit(l); err != nil {
 			return err
 		}
 	}
 }
 
-// readLine returns the next line without its line feed. If the line is longer than limit bytes,
-// it is consumed, only part of it is returned, and whole is false.
+// readLine returns the next line without its line feed. A line that is longer than limit bytes
+// is consumed, but only part of it is returned, and the result named whole is false.
 func readLine(in *bufio.Reader, limit int) (line []byte, whole bool, err error) {
 	whole = true
 	for {

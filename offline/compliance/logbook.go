@@ -14,9 +14,9 @@ import (
 	"outrider/store/keep"
 )
 
-// A Book is one part of the archive's audit log (the "logbook"), which records events that the
-// published format has no record type for. The books are separate from the messages because
-// other tools do not know that type. Each book is a journal with its own hash chain and
+// A Book is one part of the archive's audit log (the "logbook"), which records events for which
+// the published format has no record type. The books are separate from the messages because
+// other tools could not read such events. Each book is a journal with its own hash chain and
 // signatures. Every signature of the message journal also covers the last record of each book.
 //
 //	logbook/receivedMessages.acts.log
@@ -77,13 +77,13 @@ func OpenBook(o Options, b Book) (*Journal, error) {
 	}
 }
 
-// Each calls each for every well-formed record, without verifying the archive. A book that was
+// Each calls visit for every well-formed record, without verifying the archive. A book that was
 // never created has no records.
-func (o Options) Each(each func(line []byte, r *Record) error) error {
+func (o Options) Each(visit func(line []byte, r *Record) error) error {
 	if o.isMissingBook() {
 		return nil
 	}
-	return Report{}.Each(o, each)
+	return Report{}.Each(o, visit)
 }
 
 // isMissingBook reports whether o addresses a book and the audit log's directory does not exist.
@@ -161,6 +161,8 @@ func (r *Report) VerifyLogbook(o Options, books ...Book) error {
 	return nil
 }
 
+// verifyBook verifies the book that o addresses, and compares it with the last records that the
+// message journal's signatures name.
 func (r *Report) verifyBook(o Options) (err error) {
 	signedHashes, lastSigned := map[uint64][]string{}, uint64(0)
 	for _, e := range r.ends {
@@ -199,15 +201,15 @@ func (r *Report) verifyBook(o Options) (err error) {
 	return nil
 }
 
-// SignedBy returns a function that reports whether a line was the last record when by made a
-// signature. Each act is signed as soon as it is written, so this identifies genuine acts.
-// Being covered by a later signature is not enough, since that covers whatever anyone appended
-// in between.
-func (o Options) SignedBy(by Signer) (func(line []byte) bool, error) {
+// SignedBy returns a function that reports whether a line was the last record when signer made
+// a signature. Each record of the Acts book is signed as soon as it is written, so the function
+// identifies the genuine ones. Being covered by a later signature is not enough, since that
+// signature covers whatever anyone appended in between.
+func (o Options) SignedBy(signer Signer) (func(line []byte) bool, error) {
 	o.defaults()
 	hashes := map[string]bool{}
 	err := o.eachSeal(func(_ int, s seal, bad error) {
-		if bad == nil && s.by == by {
+		if bad == nil && s.by == signer {
 			hashes[s.Hash] = true
 		}
 	})

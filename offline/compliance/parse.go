@@ -56,8 +56,8 @@ func (l *wireLink) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// A wireControl also accepts the keys addeduser and deleteduser, which the format's description
-// uses although its records have addedusers and deletedusers.
+// A wireControl also accepts the keys addeduser and deleteduser. The format's description uses
+// those keys, although the format's records have addedusers and deletedusers.
 type wireControl struct {
 	Control
 	AddedUser   []string `json:"addeduser"`
@@ -111,7 +111,7 @@ func (w *wireControl) control() *Control {
 }
 
 // check rejects a record that no version of the format allows. Only a record with links may
-// lack an id, because the published example of one does.
+// lack an id, because the published example of such a record has none.
 func (r *Record) check() error {
 	bad := func(what string) error { return fmt.Errorf("%s: %w", what, ErrMalformed) }
 	switch {

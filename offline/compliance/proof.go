@@ -85,7 +85,8 @@ func union(list []Range) (out []Range) {
 	return out
 }
 
-// wasRemoved reports whether the archive user signed the removal of all records from..to.
+// wasRemoved reports whether the archive user signed the removal of all records in the given
+// inclusive range of numbers.
 func (s *signatureState) wasRemoved(from, to uint64) bool {
 	i := sort.Search(len(s.removed), func(i int) bool { return s.removed[i].To >= from })
 	return i < len(s.removed) && s.removed[i].From <= from && to <= s.removed[i].To
@@ -107,8 +108,8 @@ func (s *signatureState) signedMark(n uint64) (m Mark, ok bool) {
 	return Mark(s.markedSeals[i].Marks[(n-s.markedSeals[i].From)*uint64(len(m)):]), true
 }
 
-// resyncWindow is how many consecutive records can have been removed or inserted for
-// compareMark still to recognise the next one.
+// resyncWindow is the largest number of consecutive removed or inserted records after which
+// compareMark still recognises the next record.
 const resyncWindow = 64
 
 // compareMark reports whether record n, whose mark is m, has the content that was signed, and
@@ -180,11 +181,12 @@ func (v *verifier) checkSeals() {
 
 func (v *verifier) findingCount() int { return len(v.rep.Findings) + v.rep.More }
 
-// reportRebuiltChain is called when the hash of record n differs from the one that was signed
-// or that the node remembers. who is the start of the finding's text. A change in record n or
-// in a marked record has been reported already. Any unmarked record up to n could have been
-// changed before the chain was recomputed, so all of those are marked invalid.
-func (v *verifier) reportRebuiltChain(n uint64, who string) {
+// reportRebuiltChain is called when the hash of record n differs from the hash that was signed,
+// or that the node remembers. textStart begins the finding's text and names that source. A
+// change in record n or in a marked record has been reported already. Any unmarked record up to
+// n could have been changed before the chain was recomputed, so all of those records are
+// rejected.
+func (v *verifier) reportRebuiltChain(n uint64, textStart string) {
 	if v.rep.rejected[v.at] != "" {
 		return
 	}
@@ -200,12 +202,12 @@ func (v *verifier) reportRebuiltChain(n uint64, who string) {
 		if explained {
 			text = "%s another record %d: whether one of the records %d to %d was changed, too, cannot be told"
 		}
-		v.addFinding(FindChanged, list[0].linePos, 0, text, who, n, list[0].n, list[i-1].n)
+		v.addFinding(FindChanged, list[0].linePos, 0, text, textStart, n, list[0].n, list[i-1].n)
 		for _, r := range list {
 			v.rep.rejected[r.linePos] = FindChanged
 		}
 	case !explained:
-		v.addFinding(FindChanged, v.at, n, "%s another record %d: the chain before it was rebuilt, though each record says what was signed", who, n)
+		v.addFinding(FindChanged, v.at, n, "%s another record %d: the chain before it was rebuilt, though each record says what was signed", textStart, n)
 	}
 	v.unmarked, v.findingsAtProof = v.unmarked[i:], -1 // later mismatches follow from this one
 }

@@ -81,13 +81,13 @@ func (j *Journal) prune(p Pruning, sign func(Statement) ([]byte, error)) (Pruned
 type prunePlanner struct {
 	j               *Journal
 	p               Pruning
-	rep             Report
+	rep             Report // the result of verifying the archive
 	last            uint64 // number of the newest record
 	files           map[string]*filePlan
 	order           []string        // keys of files, in journal order
 	keptAttachments map[string]bool // paths of attachments that kept records refer to
 	prevInvalid     bool            // the previous line failed verification
-	out             Pruned
+	out             Pruned          // the counts so far
 }
 
 // A filePlan lists what Prune removes from one journal file.
@@ -139,13 +139,13 @@ func (p *prunePlanner) planLine(l journalLine) error {
 }
 
 // shouldRemove decides about one record. A record that follows an invalid line is kept, because
-// its hash of that line is part of the evidence.
+// it holds the hash of that line, which is part of the evidence.
 func (p *prunePlanner) shouldRemove(l journalLine, r *Record) bool {
 	n := r.Outrider.N
 	leftover := p.rep.rejected[l.linePos] == FindLeftover
-	wrong := p.rep.rejected[l.linePos] != "" && !leftover
-	behind := p.prevInvalid
-	p.prevInvalid = wrong
+	invalid := p.rep.rejected[l.linePos] != "" && !leftover
+	followsInvalid := p.prevInvalid
+	p.prevInvalid = invalid
 	at, err := r.When()
 	old := leftover || err == nil && at.Before(p.p.Before)
 	switch {
@@ -157,7 +157,7 @@ func (p *prunePlanner) shouldRemove(l journalLine, r *Record) bool {
 	case p.p.Needed != nil && p.p.Needed(r):
 		p.out.Needed++
 		return false
-	case wrong || behind:
+	case invalid || followsInvalid:
 		p.out.Unsound++
 		return false
 	}
@@ -226,8 +226,8 @@ func (j *Journal) pruneFile(p *prunePlanner, name string, f *filePlan, sign func
 	return errors.Join(done.Close(), keep.SyncDir(j.o.Dir))
 }
 
-// copyWithoutLines writes a synced temporary copy of the file at path without the lines in
-// drop, and returns it open.
+// copyWithoutLines writes a synced temporary copy of the file at path, without the lines whose
+// numbers are in the set drop. It returns the open copy.
 func (j *Journal) copyWithoutLines(path string, drop map[int]bool) (_ *os.File, size int64, err error) {
 	in, err := os.Open(path)
 	if err != nil {

@@ -110,7 +110,7 @@ type Control struct {
 	Description   *string     `json:"description,omitempty"`
 	FileVaultInfo *SavedItem  `json:"filevaultinfo,omitempty"`
 	IsRecall      *bool       `json:"isrecall,omitempty"` // false: deleted
-	Masters       []string    `json:"masters,omitempty"`
+	Masters       []string    `json:"masters,omitempty"`  // the room's moderators
 	Members       []string    `json:"members,omitempty"`
 	MsgID         string      `json:"msgid,omitempty"`
 	MsgType       MsgType     `json:"msgtype"` // repeats the outer value
@@ -204,7 +204,7 @@ type Extensions struct {
 	AskAck   bool     `json:"ask_ack,omitempty"`  // text: it asks for acknowledgement
 	About    string   `json:"about,omitempty"`    // text: the message that it repeats
 	Original string   `json:"original,omitempty"` // "missing": the message that this record refers to is not in the archive
-	Audience string   `json:"audience,omitempty"` // in a room: subject of the EventAudience that lists the recipients
+	Audience string   `json:"audience,omitempty"` // in a room: subject of the EventAudience (audit log) that lists the recipients
 	OldKey   string   `json:"old_key,omitempty"`  // the sender's key was no longer valid: "valid_on_arrival" or "invalid_on_arrival"
 	Event    *Event   `json:"event,omitempty"`    // of TypeEvent
 	N        uint64   `json:"n,omitempty"`        // number of the record in the archive, from 1

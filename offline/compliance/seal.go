@@ -169,9 +169,10 @@ func parseSeal(line []byte) (s seal, err error) {
 
 func (o *Options) sealsPath() string { return filepath.Join(o.Dir, o.Prefix+sealsSuffix) }
 
-// eachSeal calls do for each line of the signature file, if that exists. bad is non-nil if the
-// line is not a valid seal for this journal. An incomplete last line is ignored.
-func (o *Options) eachSeal(do func(line int, s seal, bad error)) (err error) {
+// eachSeal calls visit for each line of the signature file, if that file exists. The error
+// passed to visit is non-nil if the line is not a valid seal for this journal. An incomplete
+// last line is ignored.
+func (o *Options) eachSeal(visit func(line int, s seal, bad error)) (err error) {
 	f, err := os.Open(o.sealsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -193,7 +194,7 @@ func (o *Options) eachSeal(do func(line int, s seal, bad error)) (err error) {
 		if !whole || s.Book != o.book {
 			bad = ErrMalformed
 		}
-		do(n, s, bad)
+		visit(n, s, bad)
 	}
 }
 
@@ -292,7 +293,7 @@ func (o *Options) lastSeal() (_ *seal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	from := max(0, st.Size()-2*maxSeal) // a whole line, and what a power cut left of another
+	from := max(0, st.Size()-2*maxSeal) // enough for a whole line and for an incomplete one after it
 	tail, err := io.ReadAll(io.NewSectionReader(f, from, st.Size()-from))
 	if err != nil {
 		return nil, err

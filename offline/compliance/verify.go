@@ -49,15 +49,15 @@ type Report struct {
 	Attachments int       `json:"attachments"`
 	Findings    []Finding `json:"findings"`
 	More        int       `json:"more_findings,omitempty"` // beyond those that are listed
-	Spoilt      int       `json:"left_out,omitempty"`      // lines that Each leaves out
+	Spoilt      int       `json:"left_out,omitempty"`      // count of lines that Each skips
 	Removed     uint64    `json:"removed_by_retention,omitempty"`
-	EndKnown    bool      `json:"end_known"`       // the archive contains the Head that was passed to Verify
-	Proof       *Proof    `json:"proof,omitempty"` // the newest signature that matches; nil if none does
-	Head        Head      `json:"-"`
+	EndKnown    bool      `json:"end_known"`                 // the archive contains the Head that was passed to Verify
+	Proof       *Proof    `json:"proof,omitempty"`           // the newest signature that matches; nil if none does
+	Head        Head      `json:"-"`                         // the last record that was read
 	Events      uint64    `json:"logbook_records,omitempty"` // counted by VerifyLogbook
 
 	rejected map[linePos]string // finding code of each line that Each skips
-	ends     []bookEnd          // signed last records of the audit log's books
+	ends     []bookEnd          // signed last records of the audit log's journals (books)
 }
 
 // Sound reports whether there are no findings other than notes.
@@ -70,8 +70,8 @@ func (r Report) Sound() bool {
 	return true
 }
 
-// Each reads the archive again and calls each for every record that Verify did not reject.
-func (r Report) Each(o Options, each func(line []byte, r *Record) error) error {
+// Each reads the archive again and calls visit for every record that Verify did not reject.
+func (r Report) Each(o Options, visit func(line []byte, r *Record) error) error {
 	o.defaults()
 	_, err := o.eachLine(func(l journalLine) error {
 		if l.state != lineComplete || !l.whole || r.rejected[l.linePos] != "" {
@@ -81,7 +81,7 @@ func (r Report) Each(o Options, each func(line []byte, r *Record) error) error {
 		if err != nil {
 			return nil // written after Verify ran, or it would have been rejected
 		}
-		return each(l.text, rec)
+		return visit(l.text, rec)
 	})
 	if err != nil {
 		return fmt.Errorf("compliance: read archive: %w", err)
@@ -94,13 +94,13 @@ func (r Report) Each(o Options, each func(line []byte, r *Record) error) error {
 const maxFindings = 100
 
 // Verify reads a whole archive and checks its hash chain, signatures and attachments. It uses
-// the directories, Prefix and Trust of o. known, if not nil, is a head that the caller saw
-// earlier; the chain alone cannot reveal that its end was cut off. each, if not nil, is called
-// for every record. Faults are returned in the Report. An error means that the archive could
-// not be read.
-func Verify(o Options, known *Head, each func(line []byte, r *Record) error) (Report, error) {
+// the directories, Prefix and Trust of o. knownHead, if not nil, identifies the last record
+// that the caller saw earlier; the chain alone cannot reveal that its end was cut off. visit,
+// if not nil, is called for every record. Faults are returned in the Report. An error means
+// that the archive could not be read.
+func Verify(o Options, knownHead *Head, visit func(line []byte, r *Record) error) (Report, error) {
 	o.defaults()
-	v := &verifier{o: o, each: each, known: known, rep: Report{Head: Head{Hash: Genesis}, rejected: map[linePos]string{}}}
+	v := &verifier{o: o, each: visit, known: knownHead, rep: Report{Head: Head{Hash: Genesis}, rejected: map[linePos]string{}}}
 	err := v.readSeals()
 	if err == nil {
 		v.rep.Files, err = o.eachLine(v.checkLine)
@@ -118,7 +118,7 @@ type verifier struct {
 	o            Options
 	rep          Report
 	each         func([]byte, *Record) error
-	known        *Head
+	known        *Head   // the last record that the caller saw earlier; may be nil
 	reachedKnown bool    // the record numbered known.N was read
 	begun        bool    // at least one line was read
 	at           linePos // the current line

@@ -14,18 +14,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file tells the core which mailboxes a node reads. A mailbox holds the bundles and purge
-// records (proofs that a bundle may be deleted) of one tag. The servers keep each node's list
-// as the subject filters of its JetStream consumer. So the node sends only the changes, with a
-// digest of the list to which they apply.
+// This file tells the core which mailboxes a node reads. A mailbox holds the bundles (encrypted
+// messages) and purge records (proofs that a bundle may be deleted) of one tag, an opaque
+// address. The servers keep each node's list as the subject filters of its JetStream consumer.
+// So the node sends only the changes, with a digest of the list to which they apply.
 
 const digestBytes = 8
 
 // Watch tells the core which mailboxes this node reads. For each mailbox, the core delivers the
 // items that arrive after it was told of that mailbox.
 //
-// since is when the core began to deliver to this node, by the core's clock. If it differs from
-// the result of the last Watch, deliveries were missed, and the caller must List the mailboxes.
+// The result is the time at which the core began to deliver to this node, by the core's clock.
+// If that time differs from the result of the last Watch, deliveries were missed, and the
+// caller must List the mailboxes.
 func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err error) {
 	m.Purges = without(m.Purges, m.Tags)
 	if len(m.Tags)+len(m.Purges) > MaxWatched {
@@ -39,8 +40,9 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 	told := e.watched
 	e.mu.Unlock()
 	a := answer{Verdict: verdictAbsent}
-	// Send the difference from the last confirmed list. Failing that, see whether the core
-	// already has m: from an earlier run of this node, or because its answer was lost.
+	// Send the difference from the last confirmed list. If the core does not have that list,
+	// see whether it already has m. It may have m from an earlier run of this node, or from a
+	// request whose answer was lost.
 	for _, was := range []*Mailboxes{told, &m} {
 		if was != nil && err == nil && a.Verdict == verdictAbsent {
 			a, err = s.ask(ctx, changeRequest(*was, m))
@@ -64,13 +66,13 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 	return time.Unix(0, a.Since), nil
 }
 
-// changeRequest returns the request that replaces the list was by m. The core applies it only
-// if its list equals was.
-func changeRequest(was, m Mailboxes) question {
+// changeRequest returns the request that replaces the list previous by m. The core applies the
+// request only if its own list equals previous.
+func changeRequest(previous, m Mailboxes) question {
 	return question{
-		Ask: askChange, Was: digest(filters(was.Tags, was.Purges)), Again: m.Again,
-		Tags: packTags(without(m.Tags, was.Tags)), Purges: packTags(without(m.Purges, was.Purges)),
-		Left: packTags(without(was.Tags, m.Tags)), LeftP: packTags(without(was.Purges, m.Purges)),
+		Ask: askChange, Was: digest(filters(previous.Tags, previous.Purges)), Again: m.Again,
+		Tags: packTags(without(m.Tags, previous.Tags)), Purges: packTags(without(m.Purges, previous.Purges)),
+		Left: packTags(without(previous.Tags, m.Tags)), LeftP: packTags(without(previous.Purges, m.Purges)),
 	}
 }
 
@@ -141,7 +143,8 @@ func (d *MailboxService) updateConsumer(ctx context.Context, node string, q ques
 		if err != nil {
 			return a, err
 		}
-		// A busy server describes a consumer that it has yet to create, and that would skip mail until then.
+		// A busy server may describe a consumer that it has yet to create. Such a consumer
+		// would skip all mail that arrives before its creation.
 		if group := c.CachedInfo().Cluster; c.CachedInfo().Config.Replicas > 1 && (group == nil || group.Leader == "") {
 			return a, errors.New("the node's consumer has no leader yet")
 		}

@@ -78,10 +78,10 @@ const (
 	maxProgressBytes = 16 * maxChunk
 
 	// Detection of publishes that are lost although the connection is alive.
-	lostAfter  = 12 * time.Second // after a later publish was answered; a disconnect is noticed sooner
-	quietAfter = 12 * time.Second // without an answer to any publish
+	lostAfter  = 12 * time.Second // wait after a later publish was answered; a disconnect is noticed sooner
+	quietAfter = 12 * time.Second // wait while no publish is answered
 	quietRate  = 16 << 10         // bytes per second assumed when extending timeouts for large messages
-	quietMax   = 10 * time.Minute // limit of the backoff of quietAfter
+	quietMax   = 10 * time.Minute // longest wait to which backoff raises quietAfter
 
 	// Uploads to a full stream; see spaceGate.
 	fullRetryMin   = 10 * time.Second // first pause between attempts
@@ -183,8 +183,9 @@ type Item struct {
 	// Aged, unless nil, returns the current age of the bundle or purge record in seconds. It is
 	// called just before each transmission.
 	Aged func() uint32
-	// Urgent gives a control object FLASH precedence. The caller must decide, because the
-	// header does not distinguish a revocation from a prekey.
+	// Urgent gives FLASH, the highest precedence, to a control object (a signed certificate,
+	// revocation, prekey or policy). The caller must decide, because the header does not
+	// distinguish a revocation from a prekey.
 	Urgent bool
 }
 

@@ -37,9 +37,9 @@ var ErrNoServer = errors.New("coresync: there is no nats-server on the PATH nor 
 // packagedServer is where the package outrider-core puts the server program.
 const packagedServer = "/usr/lib/outrider/nats-server"
 
-// FindServer returns the path of the nats-server executable. If named is not empty, only that
-// is tried. Otherwise it searches the PATH, the location of the package outrider-core, and this
-// program's directory.
+// FindServer returns the path of the nats-server executable. If the argument is not empty, only
+// that name is tried. Otherwise FindServer searches the PATH, the location of the package
+// outrider-core, and this program's directory.
 func FindServer(named string) (string, error) {
 	if named != "" {
 		path, err := exec.LookPath(named)
@@ -63,16 +63,16 @@ func FindServer(named string) (string, error) {
 }
 
 // Run runs the development core until ctx ends: three processes of the nats-server executable
-// at the path server, and the mailbox service. It calls ready once nodes are served. A server
-// that dies is restarted.
-func (d *Dev) Run(ctx context.Context, server string, log *slog.Logger, ready func()) error {
+// at serverPath, and the mailbox service. It calls ready as soon as nodes can be served. A
+// server that dies is restarted.
+func (d *Dev) Run(ctx context.Context, serverPath string, log *slog.Logger, ready func()) error {
 	if err := d.checkNotRunning(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var servers sync.WaitGroup
 	for i := range devServers {
-		servers.Go(func() { d.supervise(ctx, server, i, log) })
+		servers.Go(func() { d.supervise(ctx, serverPath, i, log) })
 	}
 	defer servers.Wait()
 	defer cancel()
@@ -132,8 +132,8 @@ func (d *Dev) reload() error {
 
 // supervise runs server i, and restarts it whenever it exits, until ctx ends.
 func (d *Dev) supervise(ctx context.Context, server string, i int, log *slog.Logger) {
-	// Pdeathsig stops the server if this program is killed. It fires when the starting thread
-	// exits, so that thread must stay.
+	// Pdeathsig stops the server if this program is killed. The signal is sent when the thread
+	// that started the server exits, so that thread must live as long as the server.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	for ctx.Err() == nil {

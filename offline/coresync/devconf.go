@@ -55,8 +55,9 @@ func (d *Dev) pidFile(i int) string { return d.path(fmt.Sprintf("core-n%d.pid", 
 func (d *Dev) confFile(i int) string { return d.path(fmt.Sprintf("core-n%d.conf", i+1)) }
 
 // accountsConf returns accounts.conf, which holds the permissions of the mailbox service and of
-// each node. service is the service's public nkey, and nodes maps names to public nkeys. head
-// becomes the file's opening comment.
+// each node. An nkey is the key with which NATS authenticates a client. The parameter service
+// is the service's public nkey, nodes maps node names to public nkeys, and head becomes the
+// file's opening comment.
 func accountsConf(head, service string, nodes map[string]string) string {
 	var users []string
 	if service != "" {

@@ -31,9 +31,9 @@ var ErrNoDev = errors.New("coresync: there is no development core in this direct
 // devState is the content of dev.json.
 type devState struct {
 	Client []int             `json:"client_ports"`
-	Route  []int             `json:"route_ports"`
-	Desk   string            `json:"desk"`  // the mailbox service's public nkey
-	Nodes  map[string]string `json:"nodes"` // name to nkey
+	Route  []int             `json:"route_ports"` // ports on which the servers connect to each other
+	Desk   string            `json:"desk"`        // public NATS key (nkey) of the mailbox service, which file names call "desk"
+	Nodes  map[string]string `json:"nodes"`       // name to nkey
 }
 
 // A Dev is a development core: three nats-server processes and a mailbox service on the
@@ -188,7 +188,7 @@ func (d *Dev) Add(name string) (Config, error) {
 	return d.nodeConfig(filepath.Join("nodes", name))
 }
 
-// nodeConfig returns the settings for the credentials file.seed, file.crt and file.key.
+// nodeConfig returns the settings for the credentials in file+".seed", file+".crt" and file+".key".
 func (d *Dev) nodeConfig(file string) (Config, error) {
 	server, err := d.readCert("server.crt")
 	if err != nil {

@@ -35,8 +35,8 @@ type Config struct {
 	Ways []way.Way // routes (direct or through a proxy), tried in this order; empty means direct
 	// ProxyOnly reports whether direct connections are currently forbidden. Nil means never.
 	ProxyOnly func() bool
-	// Policy returns the further pins, and the routes to try before Ways, that the current
-	// signed policy names. It may be nil.
+	// Policy returns what the current signed policy adds: further pins, and routes to try
+	// before Ways. It may be nil.
 	Policy func() (pins []string, ways []way.Way)
 
 	Metering Metering // limits for a link that is billed by volume
@@ -174,8 +174,8 @@ func (t *serverTrust) checkPin(s tls.ConnectionState) error {
 	return err
 }
 
-// dial opens one NATS connection over the route by. The connection never reconnects: each
-// session has its own.
+// dial opens one NATS connection over route. The connection never reconnects: each session has
+// its own.
 func dial(c Config, route way.Way, seed Seed, t *serverTrust, m *meter, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *connMonitor, error) {
 	p := &connMonitor{way: route, dial: c.Dial, meter: m, opened: time.Now(), writeTimeout: min((pingsOut+1)*ping, maxWriteStall)} // a stuck write counts as silence, too
 	skipLookup := route.Proxied() || egress.Restricted() || c.Dial != nil

@@ -32,7 +32,7 @@ type Status struct {
 	Clock           time.Time // the core's time, while it is up
 
 	Route        string            // the proxy or direct route in use
-	Pending      int               // upper bound of the items that wait at the core for this node's feed
+	Pending      int               // upper bound of the items that wait at the core for this node's feed (its subscription to mailboxes)
 	Limited      bool              // the link is metered, and some mail is held back
 	Minimum      bundle.Precedence // the lowest precedence that is currently transferred
 	Used, Budget int64             // bytes today; Budget is 0 without a limit
@@ -50,7 +50,7 @@ type Edge struct {
 	log   *slog.Logger
 	seed  Seed
 	trust *serverTrust
-	meter *meter
+	meter *meter // counts the bytes on the link and applies its limits
 
 	origin [originBytes]byte // random; marks the uploads of this run
 	series seriesSeen
@@ -111,7 +111,7 @@ func (e *Edge) Run(ctx context.Context) error {
 	saving.Go(func() {
 		e.meter.run(ctx, func(err error) { e.log.Warn("cannot save the link's byte count", "err", err) })
 	})
-	for refused := 0; ctx.Err() == nil; {
+	for refused := 0; ctx.Err() == nil; { // refused counts consecutive attempts that failed after exchanging bytes
 		delay, before := retryWait, e.meter.add(0)
 		s, err := e.connect(ctx)
 		if err == nil {
@@ -146,18 +146,18 @@ func (e *Edge) Poke() {
 	}
 }
 
-// open connects over route and fetches the core's id and time. ways is the list from which
-// route was taken.
+// open connects over route and fetches the core's id and time. The parameter ways is the list
+// of routes from which route was taken.
 func (e *Edge) open(ctx context.Context, route way.Way, ways []way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
 	s := &session{ways: ways, quickest: fastAnswer, node: e.seed.Node, ctx: sctx, cancel: cancel, inFlight: map[uint64]*pendingPublish{}}
 	e.setHandshakeErr(nil)
-	nc, pulse, err := dial(e.cfg, route, e.seed, e.trust, e.meter, e.pingTime(), s.onAsyncError, func() { cancel(errCut) })
+	nc, monitor, err := dial(e.cfg, route, e.seed, e.trust, e.meter, e.pingTime(), s.onAsyncError, func() { cancel(errCut) })
 	if err != nil {
 		cancel(err)
 		return nil, e.preferHandshakeErr(err)
 	}
-	s.nc, s.monitor = nc, pulse
+	s.nc, s.monitor = nc, monitor
 	began := time.Now()
 	if err := s.hello(); err != nil {
 		cancel(err)
@@ -317,16 +317,16 @@ func (e *Edge) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// retry calls do with a live session until it succeeds, fails permanently, or ctx ends. A
-// disconnect, a lost answer and a full stream (except errCrowded) are retried after a short
+// retry calls attempt with a live session until that succeeds, fails permanently, or ctx ends.
+// A disconnect, a lost answer and a full stream (except errCrowded) are retried after a short
 // pause, which prevents a busy loop.
-func (e *Edge) retry(ctx context.Context, do func(*session) error) error {
+func (e *Edge) retry(ctx context.Context, attempt func(*session) error) error {
 	for {
 		s, err := e.session(ctx)
 		if err != nil {
 			return err
 		}
-		err = do(s)
+		err = attempt(s)
 		switch {
 		case err == nil:
 			return nil
@@ -349,7 +349,7 @@ func (e *Edge) retry(ctx context.Context, do func(*session) error) error {
 	}
 }
 
-// pause waits for d, or until ctx or cut ends. It returns false if ctx ended the wait.
+// pause waits for d, or until either context ends. It returns false only if ctx ended the wait.
 func pause(ctx, cut context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

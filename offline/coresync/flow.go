@@ -10,7 +10,7 @@ import (
 )
 
 // A flowWindow is a congestion window: it bounds the bytes in flight in one direction of the
-// link. The aim is enough to keep the link busy, but no more than it carries in a second or
+// link. It aims to keep the link busy with no more data than the link carries in a second or
 // two, because data in flight delays more urgent messages and is wasted by a disconnect.
 //
 // Callers acquire a slot before sending and release it after the answer. Fast answers grow the
@@ -64,7 +64,7 @@ func (p *windowSlot) compare(q *windowSlot) int {
 	return 1
 }
 
-// acquire waits until the message may be sent. If it returns nil, the caller must call release.
+// acquire waits until the message may be sent. If acquire returns nil, the caller must call release.
 func (f *flowWindow) acquire(ctx context.Context, p *windowSlot) error {
 	f.mu.Lock()
 	f.arrived++

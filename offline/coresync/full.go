@@ -16,7 +16,7 @@ import (
 // While it is full, one upload at a time is tried, with exponential backoff: the highest
 // precedence first, and then the smallest.
 type spaceGate struct {
-	bounded bool // limit the waiters and fail the rest with errCrowded, so that they block no other mail
+	bounded bool // limit the number of waiters, and fail the rest with errCrowded, so that waiters block no other mail
 
 	mu        sync.Mutex
 	full      bool
@@ -28,7 +28,9 @@ type spaceGate struct {
 	changed   chan struct{}  // closed and replaced to wake the waiters
 }
 
-func newSpaceGate(few bool) *spaceGate { return &spaceGate{bounded: few, changed: make(chan struct{})} }
+func newSpaceGate(bounded bool) *spaceGate {
+	return &spaceGate{bounded: bounded, changed: make(chan struct{})}
+}
 
 // A spaceWaiter is an upload that waits at a spaceGate.
 type spaceWaiter struct {
@@ -36,6 +38,7 @@ type spaceWaiter struct {
 	size       int
 }
 
+// before reports whether w is tried before v.
 func (w *spaceWaiter) before(v *spaceWaiter) bool {
 	return w.precedence > v.precedence || w.precedence == v.precedence && w.size < v.size
 }
@@ -50,8 +53,8 @@ func (q *spaceGate) isFull() bool {
 	return q.full
 }
 
-// wait blocks until the upload may be sent. If it returns nil, the caller must pass the
-// upload's result to done.
+// wait blocks until the upload may be sent. If wait returns nil, the caller must pass the
+// upload's result to the method done.
 func (q *spaceGate) wait(ctx context.Context, w *spaceWaiter) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()

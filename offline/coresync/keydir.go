@@ -77,7 +77,7 @@ func certTemplate(name string, hosts ...string) *x509.Certificate {
 	return c
 }
 
-// makeCA creates a self-signed CA with the common name name, in the files ca+".crt" and ca+".key".
+// makeCA creates a self-signed CA with the given common name, in the files ca+".crt" and ca+".key".
 func (d keyDir) makeCA(ca, name string) error {
 	key, err := newKey()
 	if err != nil {
@@ -94,7 +94,8 @@ func (d keyDir) makeCA(ca, name string) error {
 	return d.writePair(ca, raw, key)
 }
 
-// certify creates a key and a certificate signed by the CA ca, in file+".key" and file+".crt".
+// certify creates a key and a certificate, in file+".key" and file+".crt". The CA in ca+".crt"
+// and ca+".key" signs the certificate.
 func (d keyDir) certify(ca, file, name string, hosts ...string) error {
 	cert, caKey, err := d.readCA(ca)
 	if err != nil {
@@ -111,8 +112,8 @@ func (d keyDir) certify(ca, file, name string, hosts ...string) error {
 	return d.writePair(file, raw, key)
 }
 
-// makeBackup writes a spare key for a future server and returns its pin. Nodes pin it in
-// advance, so that a server's key can be replaced.
+// makeBackup writes a spare key for a future server and returns its pin, the hash of its public
+// key. Nodes accept that pin in advance, so that a server's key can be replaced.
 func (d keyDir) makeBackup(file string) (pin string, err error) {
 	key, err := newKey()
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"sync"
 )
 
-// ledgerRows is the capacity of each of a ledger's two files, in entries. Together they cover
-// all the items that a node can know.
+// ledgerRows is the capacity of each of a ledger's two files, in entries. Together the files
+// have room for all the items that a node can know.
 const ledgerRows = 150_000
 
 const (
@@ -38,10 +38,10 @@ type Ledger struct {
 	core string // the core's id in hex
 
 	mu       sync.Mutex
-	old, cur ledgerEntries
-	added    uint32   // entries read or added since it was opened
-	file     *os.File // the newer file; nil if closed or not writable
-	rows     int      // capacity of each file; smaller in tests
+	old, cur ledgerEntries // entries of the older and the newer file
+	added    uint32        // entries read or added since it was opened
+	file     *os.File      // the newer file; nil if closed or not writable
+	rows     int           // capacity of each file; smaller in tests
 }
 
 // ledgerEntries maps the entries of one file to their ranks; see Ledger.Rank.
@@ -162,8 +162,8 @@ func (l *Ledger) add(key [16]byte, base uint32) {
 	}
 }
 
-// Remove forgets entries. It rewrites the files, so call it with many at once. A file that
-// cannot be written is left shorter, which only costs uploads.
+// Remove forgets entries. It rewrites the files, so pass many keys in one call. A file that
+// cannot be written is left shorter, which only causes repeated uploads.
 func (l *Ledger) Remove(keys ...[16]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

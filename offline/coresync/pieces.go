@@ -11,9 +11,9 @@ import (
 )
 
 // On a slow link, a chunk of a file (about 512 KiB) is uploaded in small pieces, so that a
-// disconnect wastes only the pieces in flight. The chunk's own subject then holds a table, a
-// record with just the chunk's length, and the mailbox service reassembles the chunk for
-// downloads. Downloads are split likewise, into byte ranges called parts.
+// disconnect wastes only the pieces in flight. The chunk's own NATS subject then holds a
+// "table", a record with just the chunk's length, and the core's mailbox service reassembles
+// the chunk for downloads. Downloads are split likewise, into byte ranges called parts.
 
 const (
 	pieceSize   = 8 << 10 // bytes of each piece of a chunk but the last
@@ -39,10 +39,10 @@ func readTable(data []byte) (length int, ok bool) {
 
 func pieceCount(length int) int { return (length + pieceSize - 1) / pieceSize }
 
-// putPieces uploads a chunk's pieces, and then the table, which declares that all are stored. A
-// table without its pieces would block the chunk's subject permanently, and the core may be
-// restored from a backup during any disconnect. So the table is sent only over the connection
-// on which the pieces were counted.
+// putPieces uploads a chunk's pieces, and then the table, which declares that all pieces are
+// stored. A table without its pieces would block the chunk's subject permanently. Pieces can
+// vanish during any disconnect, because the core may be restored from a backup. So the table is
+// sent only over the connection on which the core listed its pieces.
 func (e *Edge) putPieces(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
 	for {
 		counted, err := e.putMissingPieces(ctx, c, data)
@@ -58,7 +58,8 @@ func (e *Edge) putPieces(ctx context.Context, c storedChunk, data []byte) (Fate,
 	}
 }
 
-// putMissingPieces puts the pieces that the core lacks, and returns the connection on which it asked.
+// putMissingPieces asks the core which pieces it has, and uploads the others. It returns the
+// connection on which it asked.
 func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte) (counted *session, err error) {
 	var storedBits []byte
 	listPieces := func(s *session) error {
@@ -95,13 +96,13 @@ func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte)
 	return counted, errors.Join(errs...)
 }
 
-// getPieces downloads the chunk with index group that node has uploaded. It requests parts
+// getPieces downloads the chunk with the given index that node has uploaded. It requests parts
 // sized for the link, a few at a time; on a fast link, one part is the whole chunk. It returns
 // nil if the core does not have the chunk.
-func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, group int) ([]byte, error) {
+func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, index int) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	first, err := e.getPart(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(group), Size: uint32(e.partSize())})
+	first, err := e.getPart(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(index), Size: uint32(e.partSize())})
 	length := int(first.Size)
 	if err != nil || first.Verdict == verdictAbsent || length > maxChunk || len(first.Data) > length || len(first.Data) == 0 {
 		return nil, err
@@ -120,7 +121,7 @@ func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, gr
 				if from == end {
 					return
 				}
-				a, err := e.getPart(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(group), From: uint32(from), Size: uint32(end - from)})
+				a, err := e.getPart(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(index), From: uint32(from), Size: uint32(end - from)})
 				if err != nil {
 					cancel(err)
 					return

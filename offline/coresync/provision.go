@@ -28,8 +28,8 @@ const (
 	maxProvisionedNodes = 1000 // most nodes of one core
 )
 
-// Errors of Provision and AddNode: the target already exists, the Plan is invalid, and the
-// directory holds no core.
+// Errors of Provision and AddNode. ErrInTheWay means that the target already exists, ErrPlan
+// that the Plan is invalid, and ErrNoCore that the directory holds no core.
 var (
 	ErrInTheWay = errors.New("coresync: the directory exists and is not empty; nothing is overwritten")
 	ErrPlan     = errors.New("coresync: this cannot be a core")
@@ -49,8 +49,8 @@ type provisionState struct {
 	Servers []provisionServer `json:"servers"`
 	BoxGB   int               `json:"box_gb"`
 	FilesGB int               `json:"files_gb"`
-	Pins    []string          `json:"pins"`
-	Desk    string            `json:"desk"`  // the mailbox service's public nkey
+	Pins    []string          `json:"pins"`  // hashes of the servers' public keys and of the backup key
+	Desk    string            `json:"desk"`  // public NATS key (nkey) of the mailbox service, which file names call "desk"
 	Nodes   map[string]string `json:"nodes"` // name to nkey
 }
 
@@ -203,7 +203,8 @@ func (p *Provisioned) copy(from, to string) error {
 }
 
 // makeService creates the mailbox service's credentials and settings, and copies them to every
-// server. The instances share the requests, so any of them may be down.
+// server. Each server runs an instance of the service. The instances share the requests, so any
+// of them may be down.
 func (p *Provisioned) makeService() (err error) {
 	if p.state.Desk, err = p.writeSeed("home/desk.seed"); err != nil {
 		return err

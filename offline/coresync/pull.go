@@ -18,17 +18,18 @@ func containsSorted(list []int, v int) bool {
 	return ok
 }
 
-// Parameters of a JetStream pull request. It stays open for pullTime, and the servers confirm
-// that with a heartbeat every pullBeat.
+// Parameters of a JetStream pull request. The request stays open for pullTime, and the servers
+// send a heartbeat every pullBeat to confirm that it is still open.
 const (
 	pullTime  = time.Minute
 	pullBeat  = 5 * time.Second
 	pullBatch = 1 << 20 // effectively unlimited: the consumer pauses at pullWindow unacknowledged items
 )
 
-// Pull implements Core. It sends the JetStream pull requests itself, because the NATS client
-// would first download the consumer's configuration on every connection. That lists all
-// mailboxes, and 4,096 of them take 15 s at 64 kbit/s.
+// Pull implements Core: it calls take for each item that arrives in the watched mailboxes,
+// until ctx or the connection ends. Pull sends the JetStream pull requests itself, because the
+// NATS client would first download the consumer's configuration on every connection. The
+// configuration lists all mailboxes, and 4,096 of them take 15 s at 64 kbit/s.
 func (e *Edge) Pull(ctx context.Context, take func(Parcel) error) error {
 	s, err := e.session(ctx)
 	if err != nil {
@@ -94,9 +95,9 @@ func (e *Edge) receive(s *session, msg *nats.Msg, take func(Parcel) error) error
 	return take(p)
 }
 
-// addAge adds the time that a parcel spent at the core, by the core's clock. A lying core can
-// make a parcel expire early, just as it can drop it, but cannot make it younger than it was at
-// upload.
+// addAge adds the time that a parcel (a downloaded bundle or purge record) spent at the core,
+// by the core's clock. A lying core can make a parcel expire early, just as it can drop the
+// parcel, but cannot make the parcel younger than it was at upload.
 func (p *Parcel) addAge(stay time.Duration) {
 	if stay <= 0 {
 		return
@@ -109,22 +110,22 @@ func (p *Parcel) addAge(stay time.Duration) {
 	}
 }
 
-// Ack implements Core. A lost acknowledgement only causes a second delivery. A parcel from
-// Fetch needs none.
+// Ack implements Core: it tells the core not to deliver p again. A lost acknowledgement only
+// causes a second delivery. A parcel from Fetch needs no acknowledgement.
 func (e *Edge) Ack(p Parcel) {
 	if p.msg != nil {
 		_ = p.msg.Ack()
 	}
 }
 
-// Hold implements Core.
+// Hold implements Core: it postpones the redelivery of p, which is still being processed.
 func (e *Edge) Hold(p Parcel) {
 	if p.msg != nil {
 		_ = p.msg.InProgress()
 	}
 }
 
-// List implements Core.
+// List implements Core: it returns the names of the items in the mailboxes m.
 func (e *Edge) List(ctx context.Context, m Mailboxes) (names []Name, err error) {
 	for _, q := range listQuestions(m) {
 		for more := true; more; {
@@ -172,7 +173,7 @@ func listQuestions(m Mailboxes) (list []question) {
 	return list
 }
 
-// Fetch implements Core.
+// Fetch implements Core: it downloads one item that List has named.
 func (e *Edge) Fetch(ctx context.Context, n Name) (p Parcel, err error) {
 	subject, _, _, err := unpackName([]byte(n.raw))
 	if err != nil {

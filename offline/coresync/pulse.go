@@ -13,7 +13,7 @@ import (
 // keepalive takes as signs of life. Ping replies alone are not enough: on a slow link a reply
 // can queue behind a large message for longer than the keepalive allows.
 type connMonitor struct {
-	received     atomic.Int64  // total
+	received     atomic.Int64  // bytes received in total
 	lastRead     atomic.Int64  // time of the last read, in ns after opened
 	opened       time.Time     // when the monitor was created
 	writeTimeout time.Duration // timeout for writing one TLS record
@@ -21,7 +21,7 @@ type connMonitor struct {
 
 	meter    *meter
 	way      way.Way  // the route: direct or through a proxy
-	dial     dialFunc // replaces way; may be nil
+	dial     dialFunc // replaces the route's dialer; may be nil
 	proxyErr error    // a proxy's error, which the NATS client would report only as "no servers"
 }
 
@@ -89,15 +89,16 @@ func (c *monitoredConn) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// answerContext returns the context in which to await an answer of the mailbox service. It is
-// cancelled when too few bytes arrive in one period, or so many in total that the answer must
-// have been lost. wait is how long the service may delay the answer of a long poll.
-func (s *session) answerContext(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
+// answerContext returns the context in which to await an answer of the core's mailbox service.
+// The context is cancelled when too few bytes arrive in one period, or so many in total that
+// the answer must have been lost. pollWait is how long the service may delay the answer of a
+// long poll.
+func (s *session) answerContext(ctx context.Context, pollWait time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	began := s.monitor.received.Load()
 	go func() {
 		defer cancel()
-		tick := time.NewTicker(max(askTimeout, wait+askTimeout/2))
+		tick := time.NewTicker(max(askTimeout, pollWait+askTimeout/2))
 		defer tick.Stop()
 		for last := began; ; {
 			select {

@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// Put implements Core.
+// Put implements Core: it uploads an item, and returns nil once the core has stored it durably.
 func (e *Edge) Put(ctx context.Context, it Item) (Fate, error) {
 	switch {
 	case it.Chunk != nil:
@@ -37,8 +37,9 @@ func (e *Edge) Put(ctx context.Context, it Item) (Fate, error) {
 	}))
 }
 
-// putCopy uploads a chunk or purge record to the first of its alternative subjects that holds
-// no damaged message. It calls put with the number of each subject in turn.
+// putCopy uploads a file chunk or a purge record (a proof that a bundle may be deleted). Such
+// an item has several alternative NATS subjects, and goes to the first that holds no damaged
+// message. putCopy calls put with the number of each subject in turn.
 func (e *Edge) putCopy(put func(spare int) (Fate, error)) (fate Fate, err error) {
 	for spare := range maxCopies {
 		fate, err = put(spare)
@@ -109,8 +110,8 @@ func (e *Edge) putChunk(ctx context.Context, c Chunk) (Fate, error) {
 }
 
 // putStoredChunk uploads one copy of a chunk: whole if it fits the upload window, and otherwise
-// in pieces. Only one chunk at a time goes in pieces. An old mailbox service gets the chunk
-// whole.
+// in pieces. Only one chunk at a time is uploaded in pieces. A mailbox service that is too old
+// for pieces gets the chunk whole.
 func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
 	whole := func() (Fate, error) { return e.putConfirmed(ctx, chunkMessage(ctx, c, data)) }
 	if e.uploads.size() >= len(data) {
@@ -131,8 +132,8 @@ func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (
 	return fate, err
 }
 
-// chunkMessage returns the upload to a chunk's own subject. data is the chunk or, if that went
-// in pieces, the table with its length.
+// chunkMessage returns the upload to a chunk's own subject. data is the chunk or, if the chunk
+// was uploaded in pieces, a short record of its length.
 func chunkMessage(ctx context.Context, c storedChunk, data []byte) message {
 	return message{
 		stream: streamFiles, subject: c.subject(), bulk: true, size: len(data), data: func() []byte { return data },
@@ -149,7 +150,7 @@ type message struct {
 	item            Item // set for the stream BOX only
 	precedence      bundle.Precedence
 	bulk            bool                         // a part of a file
-	mustWait        bool                         // waits for the upload window even if it ranks as FLASH, as the start of an epoch does
+	mustWait        bool                         // waits for the upload window even if it ranks as FLASH, as the start of an epoch (a sender's new key) does
 	size            int                          // approximate bytes
 	data            func() []byte                // encodes the message, with its current age
 	isStored        func(*session) (bool, error) // asks the mailbox service whether it is stored
@@ -158,12 +159,13 @@ type message struct {
 
 var errReconnected = errors.New("coresync: the connection is a new one")
 
-// putConfirmed uploads m until it is known to be stored. Two answers of the servers are checked
-// with the mailbox service. They reject as a duplicate even a message that is only proposed for
-// replication, and the proposal can die with their leader. And when they are full, they say so
-// even of a message that they already have.
+// putConfirmed uploads m until it is known to be stored. Two answers of the servers are
+// unreliable, so it checks them with the core's mailbox service:
+//   - "Duplicate" is also the answer for a message that is only proposed for replication, and
+//     the proposal is lost if the servers' leader dies.
+//   - "Full" is also the answer for a message that the servers already have.
 func (e *Edge) putConfirmed(ctx context.Context, m message) (fate Fate, err error) {
-	sent, duplicate := false, false // rejected as a duplicate: look it up, which is cheaper than resending
+	sent, duplicate := false, false // duplicate: the servers said so; looking the message up is cheaper than resending it
 	err = e.retry(ctx, func(s *session) error {
 		if m.onlySession != nil && m.onlySession != s {
 			return errReconnected
@@ -208,9 +210,9 @@ func (e *Edge) putConfirmed(ctx context.Context, m message) (fate Fate, err erro
 	return fate, err
 }
 
-// push sends m once, after waiting for space in its stream and in the upload window. present
-// reports that the servers rejected it as a duplicate. If the stream is full, FLASH items,
-// epoch starts and purge records are tried through pushUrgent.
+// push sends m once, after waiting for space in its stream and in the upload window. The first
+// result reports that the servers rejected m as a duplicate. If the stream is full, FLASH
+// items, epoch starts and purge records are tried through pushUrgent.
 func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, err error) {
 	q := e.gates[m.stream]
 	h, _ := m.item.head()
@@ -264,7 +266,8 @@ func (e *Edge) acquireUpload(ctx context.Context, m message, p *windowSlot) erro
 }
 
 // pushUrgent asks the mailbox service to store m in the reserve that a full core keeps for
-// FLASH. stored is false if the reserve is used up, or the service is too old to have one.
+// FLASH messages. It returns false if the reserve is used up, or the service is too old to have
+// one.
 func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bool, err error) {
 	n, err := parseBox(m.subject)
 	if err != nil {
@@ -338,14 +341,14 @@ func acquireToken(ctx context.Context, semaphore chan struct{}) error {
 
 func releaseToken(semaphore chan struct{}) { <-semaphore }
 
-// Have implements Core.
+// Have implements Core: it returns the chunks of a file that the core has, grouped by uploading node.
 func (e *Edge) Have(ctx context.Context, d blob.Descriptor) (list []Holding, err error) {
 	return e.have(ctx, d, false)
 }
 
-// Verify is Have without the chunks that the core cannot read back. It costs the core more, and
-// of a large file it checks only a sample and the chunks whose download has failed. A core of an
-// earlier release checks none.
+// Verify is like Have but omits the chunks that the core cannot read back. That costs the core
+// more, so for a large file the core checks only a sample and the chunks whose download has
+// failed. A core of an earlier release checks none.
 func (e *Edge) Verify(ctx context.Context, d blob.Descriptor) ([]Holding, error) {
 	return e.have(ctx, d, true)
 }
@@ -365,7 +368,8 @@ func (e *Edge) have(ctx context.Context, d blob.Descriptor, verify bool) (list [
 	return list, err
 }
 
-// Get implements Core. If one holder's copy does not verify, it tries the next holder.
+// Get implements Core: it downloads the chunk with index group from a node's upload. If one
+// node's copy does not verify, Get tries the next node's.
 func (e *Edge) Get(ctx context.Context, d blob.Descriptor, group int, from []Holding) (c Chunk, err error) {
 	for _, h := range from {
 		if !containsSorted(h.Chunks, group) {

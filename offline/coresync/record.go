@@ -15,8 +15,8 @@ import (
 // This file has the wire formats of stored items, and of requests to the mailbox service and
 // its answers. CORE.md specifies them in sections 3 and 4.
 
-// openParcel decodes a bundle or purge record from the stream BOX, and verifies that it matches
-// its subject.
+// openParcel decodes a bundle or a purge record (a proof that a bundle may be deleted) from the
+// mail stream BOX, and verifies that it matches its NATS subject.
 func openParcel(subject string, data []byte) (p Parcel, err error) {
 	n, err := parseBox(subject)
 	if err != nil {
@@ -93,7 +93,7 @@ const (
 	askUrgent = 11 // store this FLASH message although the core is full
 
 	// Protocol version 2.
-	askFollow  = 12 // open a feed, or change its mailboxes
+	askFollow  = 12 // open a feed (a node's subscription to mailboxes), or change its mailboxes
 	askPoll    = 13 // the next items of a feed
 	askStore   = 14 // store a batch
 	askPresent = 15 // which of these items need no upload?
@@ -130,15 +130,15 @@ type question struct {
 	Data  []byte `cbor:"13,keyasint,omitempty"`
 	Was   []byte `cbor:"14,keyasint,omitempty"` // askChange: digest of the previous list of mailboxes
 	Left  []byte `cbor:"15,keyasint,omitempty"` // tags to remove from the list
-	LeftP []byte `cbor:"16,keyasint,omitempty"` // likewise, of Purges
+	LeftP []byte `cbor:"16,keyasint,omitempty"` // like Left, for the list Purges
 
 	Feed    []byte `cbor:"17,keyasint,omitempty"` // the feed's handle
 	Turn    uint32 `cbor:"18,keyasint,omitempty"` // sequence number of the feed's requests
 	Seen    uint32 `cbor:"19,keyasint,omitempty"` // Turn of the last poll whose answer was processed
-	Wanted  []byte `cbor:"20,keyasint,omitempty"` // bitmap of that answer's offers
+	Wanted  []byte `cbor:"20,keyasint,omitempty"` // bitmap: which of that answer's Offers the node wants
 	Wait    uint8  `cbor:"21,keyasint,omitempty"` // seconds for which a poll may wait for items
 	Origin  []byte `cbor:"22,keyasint,omitempty"` // marks a node's uploads, so that they are not sent back
-	Shared  bool   `cbor:"23,keyasint,omitempty"` // items may also reach the node otherwise, so offer them before sending
+	Shared  bool   `cbor:"23,keyasint,omitempty"` // items may also reach the node by another path, so offer them before sending
 	Minimum uint8  `cbor:"24,keyasint,omitempty"` // lowest precedence to deliver
 	Mark    []byte `cbor:"25,keyasint,omitempty"` // stream position up to which the node has these mailboxes
 }

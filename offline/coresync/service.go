@@ -24,12 +24,12 @@ import (
 // Settings of the mailbox service.
 const (
 	boxAge            = 30 * 24 * time.Hour // the longest lifetime of a bundle
-	consumerIdleLimit = 60 * 24 * time.Hour // of inactivity, after which a node's consumer is deleted; a node that returns lists its mailboxes
+	consumerIdleLimit = 60 * 24 * time.Hour // an idle consumer is then deleted; a node that returns later lists its mailboxes
 	serviceQueue      = "desk"              // NATS queue group of all instances
 	serviceWorkers    = 32                  // requests handled concurrently
 	ackWait           = time.Minute         // before an unacknowledged item is redelivered
 	metaCore          = "outrider-core"     // key of the core's id in the metadata of the stream BOX
-	serviceTimeout    = 15 * time.Second    // for the servers; below askTimeout, so that the node gets the failure
+	serviceTimeout    = 15 * time.Second    // for the servers' answer; below askTimeout, so that the node learns of the failure
 	streamWait        = 30 * time.Second    // for the servers to elect a leader
 	nearlyFullPercent = 80                  // the operator is warned when a stream is fuller than this
 	spaceCheckEvery   = 10 * time.Minute    // interval of that check
@@ -69,9 +69,9 @@ type MailboxService struct {
 	suspects   suspectSet    // chunks whose last read failed
 	streamGone chan struct{} // capacity 1; signals that one of the streams no longer exists
 
-	instance  [4]byte // random id; prefix of the handles of this instance's feeds
-	index     *index
-	current   atomic.Bool // the index has reached the end of BOX, and follows it
+	instance  [4]byte     // random id; prefix of the handles of this instance's feeds (nodes' subscriptions to mailboxes)
+	index     *index      // in-memory index of the items in BOX
+	current   atomic.Bool // the index has reached the end of BOX, and follows new messages
 	polling   nodeCounts  // each node's feed requests in progress
 	fileGrace time.Duration
 }
@@ -131,8 +131,9 @@ func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	}
 }
 
-// startOver forgets all that was derived from the streams, and makes those that are missing.
-// The new instance id ends all feeds. It returns false if ctx has ended.
+// startOver forgets all that was derived from the streams, and creates the streams that are
+// missing. It chooses a new instance id, which ends all feeds. It returns false if ctx has
+// ended.
 func (d *MailboxService) startOver(ctx context.Context) bool {
 	d.core = [16]byte{}
 	d.index = newIndex()
@@ -152,7 +153,8 @@ func (d *MailboxService) startOver(ctx context.Context) bool {
 	return false
 }
 
-// serve takes requests once the index is built. Until then other instances get them.
+// serve builds the index and then takes requests. Until the index is built, other instances get
+// the requests.
 func (d *MailboxService) serve(ctx context.Context, nc *nats.Conn, ready func()) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -242,7 +244,7 @@ func (d *MailboxService) connect() (*nats.Conn, error) {
 }
 
 // work is the loop of one request worker. Feed requests run in goroutines of their own, which
-// are added to polls.
+// are added to the wait group polls.
 func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync.WaitGroup) {
 	for {
 		select {
@@ -271,9 +273,10 @@ func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, p
 	}
 }
 
-// sender returns the node that sent a request. The service may publish where nodes may not, so
-// ok is true only if the reply subject belongs to that node, or to the instance that forwarded
-// the request.
+// sender returns the node that sent a request. The service may publish on subjects that are
+// forbidden to nodes, so a node must not choose where the answer goes. Therefore ok is true
+// only if the reply subject belongs to that node, or to the instance that forwarded the
+// request.
 func (d *MailboxService) sender(m *nats.Msg) (node string, ok bool) {
 	node, direct := strings.CutPrefix(m.Subject, serviceSubject(""))
 	asker := node

@@ -12,11 +12,13 @@ import (
 	"outrider/mesh/blob"
 )
 
-// This file has the mailbox service's handlers for requests about files.
+// This file has the handlers of the core's mailbox service for requests about files. A file is
+// stored as chunks, each on its own NATS subject. On a slow link, a chunk is uploaded in
+// smaller pieces.
 
 // have handles askHave. It returns which nodes have uploaded which chunks of a file or, if
-// q.Node is set, checks one chunk. Truncating the list never drops the requester, which needs
-// its own entry to know which chunks it must still upload.
+// q.Node is set, checks one chunk. If the list must be truncated, the requester's entry stays,
+// because it tells the requester which chunks it must still upload.
 func (d *MailboxService) have(ctx context.Context, requester string, q question) (answer, error) {
 	root := blob.Root(q.Root)
 	if q.Node != "" {
@@ -40,7 +42,7 @@ func (d *MailboxService) have(ctx context.Context, requester string, q question)
 	return answer{Holders: holders(chunks, requester)}, nil
 }
 
-// listChunks returns the chunks of a file whose subjects are occupied, also by damaged messages.
+// listChunks returns the chunks of a file whose subjects hold a message, even a damaged one.
 func listChunks(ctx context.Context, files jetstream.Stream, root blob.Root) (list []storedChunk, err error) {
 	info, err := files.Info(ctx, jetstream.WithSubjectFilter("or.f.*."+root.String()+".*"))
 	if err != nil {
@@ -101,8 +103,9 @@ func (d *MailboxService) readChunk(ctx context.Context, c storedChunk) ([]byte, 
 	return data, err
 }
 
-// assemble returns a chunk, given the message on its subject: the chunk itself or the table of
-// its pieces. It returns nil if m is nil or a piece is missing.
+// assemble returns a chunk, given the message m on the chunk's subject. That message is the
+// chunk itself or, after an upload in pieces, a table with the chunk's length. assemble returns
+// nil if m is nil or a piece is missing.
 func (d *MailboxService) assemble(ctx context.Context, c storedChunk, m *jetstream.RawStreamMsg) ([]byte, error) {
 	if m == nil {
 		return nil, nil

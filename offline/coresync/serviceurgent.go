@@ -12,16 +12,17 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// This file lets a full core accept FLASH messages, the highest precedence. The mailbox service
-// raises the size limit of the mail stream for each such message, by just its size and within a
-// reserve. It restores the limit once older mail is gone.
+// This file lets a full core accept FLASH messages, the highest precedence. For each such
+// message, the mailbox service raises the size limit of the mail stream by just the message's
+// size. The raises together must stay within a reserve. The service restores the limit once
+// older mail is gone.
 
 const (
 	metaRoom       = "outrider-room" // stream metadata key of the limit that the operator configured, in bytes
 	reserveDivisor = 100             // the reserve is the configured limit divided by this
 	minReserve     = 16 << 20        // but at least this many bytes
 	recordOverhead = 1 << 10         // upper bound of the servers' overhead for one message, in bytes
-	urgentTries    = 20              // another upload may take the new space first
+	urgentTries    = 20              // attempts to store, because another upload may take the new space first
 	urgentPause    = 50 * time.Millisecond
 )
 
@@ -33,7 +34,8 @@ func configuredLimit(c jetstream.StreamConfig) int64 {
 	return c.MaxBytes
 }
 
-// resized returns c with the size limit limit, and with configured recorded as the operator's limit.
+// resized returns c with limit as its size limit. It records the last argument in the metadata,
+// as the limit that the operator set.
 func resized(c jetstream.StreamConfig, limit, configured int64) jetstream.StreamConfig {
 	c.MaxBytes, c.Metadata = limit, maps.Clone(c.Metadata)
 	if c.Metadata == nil {
@@ -43,10 +45,10 @@ func resized(c jetstream.StreamConfig, limit, configured int64) jetstream.Stream
 	return c
 }
 
-// urgent handles askUrgent. It stores a FLASH message or an urgent control object in the
-// reserve. It stores a purge record in the space of the bundle that the record deletes:
-// otherwise a full core could never delete. It answers verdictAbsent if there is still no
-// space.
+// urgent handles askUrgent. It stores a FLASH message or an urgent control object (such as a
+// revocation) in the reserve. It also accepts a purge record, the proof that a bundle may be
+// deleted, and stores that in the space of the deleted bundle. Otherwise a full core could
+// never delete. It answers verdictAbsent if there is still no space.
 func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error) {
 	subject, _, _, err := unpackName(q.Name)
 	if err != nil {

@@ -51,10 +51,10 @@ type session struct {
 	cancel     context.CancelCauseFunc
 	acked      atomic.Uint64 // publishes answered
 	oldService atomic.Bool   // the mailbox service does not know the questions beyond askBox
-	feeds      atomic.Bool   // the mailbox service speaks protocol version 2
+	feeds      atomic.Bool   // the mailbox service speaks protocol version 2, which has feeds (subscriptions to mailboxes)
 
 	failure atomic.Pointer[serviceFailure] // nil while the mailbox service works
-	batches batcher
+	batches batcher                        // collects uploads into batches
 
 	mu          sync.Mutex
 	quickest    time.Duration              // shortest response time of the mailbox service
@@ -99,8 +99,8 @@ func (s *session) onAsyncError(err error) {
 	}
 }
 
-// publish sends one message to a stream and waits until it is stored. present reports that the
-// servers rejected it as a duplicate.
+// publish sends one message to a stream and waits until it is stored. The first result reports
+// that the servers rejected the message as a duplicate.
 func (s *session) publish(ctx context.Context, stream, subject string, data []byte) (present bool, err error) {
 	return s.publishWith(ctx, nats.Header{"Nats-Expected-Stream": {stream}}, subject, data)
 }
@@ -123,9 +123,10 @@ func (s *session) publishWith(ctx context.Context, h nats.Header, subject string
 	return readPubAck(reply.Data)
 }
 
-// classifySendError converts an error of the NATS client; all but a refusal can be retried. The
-// client reports a disconnect only after it has failed the requests in flight. So the session
-// is ended here, or all waiting messages would be sent on the dead connection.
+// classifySendError converts an error of the NATS client. Every result except a refusal can be
+// retried. The client reports a disconnect only after it has failed the requests in flight. So
+// the session is ended here; otherwise all waiting messages would be sent on the dead
+// connection.
 func (s *session) classifySendError(err error) error {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload), errors.Is(err, nats.ErrPermissionViolation):
@@ -210,8 +211,8 @@ func (s *session) watchPublishes() {
 	}
 }
 
-// failLost fails each publish that was overtaken more than lostAfter ago, and all of them if no
-// answer has come for too long.
+// failLost fails a publish if a later one was answered more than lostAfter ago. It fails all
+// publishes if no answer has come for too long.
 func (s *session) failLost(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -341,7 +342,7 @@ func (s *session) uploadContext(ctx context.Context, size int) (context.Context,
 func (s *session) hello() error {
 	a, err := s.ask(s.ctx, question{Ask: askHello})
 	if errors.Is(err, errLost) && !errors.Is(err, ErrService) && s.nc.FlushTimeout(dialTimeout) == nil {
-		return fmt.Errorf("%w: it does not answer", ErrService) // but the server does
+		return fmt.Errorf("%w: it does not answer", ErrService) // the server answers, so only the service is silent
 	}
 	if err != nil {
 		return err

@@ -47,7 +47,8 @@ func leaderless(err error) bool {
 	return errors.Is(err, nats.ErrNoResponders) || ok && api.ErrorCode == codeClusterUnavailable
 }
 
-// stream looks a stream up. If it does not exist, the service starts over.
+// stream looks a stream up. If the stream does not exist, the service is told to restart with
+// new streams.
 func (d *MailboxService) stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	st, err := retryUntilAnswered(ctx, func(ctx context.Context) (jetstream.Stream, error) { return d.js.Stream(ctx, name) })
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -124,8 +125,9 @@ func (d *MailboxService) makeStream(ctx context.Context, c jetstream.StreamConfi
 	}
 }
 
-// watchSpace periodically warns the operator of a nearly full stream, and gives back the extra
-// space that FLASH messages have used.
+// watchSpace periodically warns the operator of a nearly full stream. It also restores the mail
+// stream's size limit, which is raised to accept FLASH (highest-precedence) messages on a full
+// core.
 func (d *MailboxService) watchSpace(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, name := range []string{streamBox, streamFiles} {

@@ -15,7 +15,8 @@ import (
 // This file builds and parses the NATS subjects of the core. Each subject holds at most one
 // message. CORE.md specifies them in section 2.
 
-// boxSubject returns the subject of a bundle in the mailbox with the given tag.
+// boxSubject returns the subject of a bundle (an encrypted message) in the mailbox whose
+// address is tag.
 func boxSubject(tag identity.Tag, id bundle.ID) string {
 	return "or.b." + hex.EncodeToString(tag[:]) + "." + id.String()
 }
@@ -30,8 +31,9 @@ func retrySubject(tag identity.Tag, id bundle.ID, random uint64) string {
 // It contains a hash of the record's key, so that only a holder of the key can occupy it.
 func purgeSubject(r bundle.PurgeRecord) string { return sparePurgeSubject(r, 0) }
 
-// A chunk or purge record has maxCopies subjects. The first has number 0, and each spare one is
-// used only if the core's disk has damaged the message on the one before.
+// A file chunk or purge record has maxCopies alternative subjects. The first has number 0. Each
+// further (spare) subject is used only if the core's disk has damaged the message on the
+// previous one.
 const (
 	maxCopies   = 4
 	spareStride = 100_000_000 // above any chunk's index
@@ -165,8 +167,8 @@ func parseBox(subject string) (n boxName, err error) {
 	return n, nil
 }
 
-// parseChunkSubject returns the uploader and the chunkNumber in the subject of a chunk of the
-// file root. The number is -1 for the file's manifest.
+// parseChunkSubject returns the uploader and the chunkNumber in a chunk's subject, if the chunk
+// belongs to the file with the given Merkle root. The number is -1 for the file's manifest.
 func parseChunkSubject(subject string, root blob.Root) (node string, index int, ok bool) {
 	parts := strings.Split(subject, ".")
 	if len(parts) != 5 || parts[0] != "or" || parts[1] != "f" || parts[3] != root.String() || !validNode(parts[2]) {

@@ -29,8 +29,9 @@ func loadWays(named []way.Way) ([]way.Way, error) {
 }
 
 // ways returns the routes to try: those of the signed policy, then the node's other ones. The
-// node's own routes stay, so that a wrong policy cannot keep it from receiving the correction.
-// A policy holds no logins, so a route that is in both lists is taken from the node's settings.
+// node's own routes stay, so that a wrong policy cannot keep the node from receiving a
+// corrected policy. A policy holds no logins, so a route that is in both lists is taken from
+// the node's settings.
 func (e *Edge) ways() (list []way.Way) {
 	_, first := e.cfg.policy()
 	rest := slices.Clone(e.cfg.Ways)
@@ -44,9 +45,10 @@ func (e *Edge) ways() (list []way.Way) {
 	return append(list, rest...)
 }
 
-// connect tries the routes in order, and returns a session on the first over which the core
-// itself answers: a firewall often lets a connection open and blocks it later. If all fail, it
-// returns a pin mismatch if there was one, and otherwise the last route's error.
+// connect tries the routes in order, and returns a session on the first route over which the
+// core itself answers. An open connection is not enough, because a firewall often lets a
+// connection open and blocks it later. If all routes fail, connect returns the error of a
+// server key that was not pinned, if there was one, and otherwise the last route's error.
 func (e *Edge) connect(ctx context.Context) (*session, error) {
 	failure, ways := ErrNoProxy, e.ways()
 	for _, route := range ways {

@@ -14,7 +14,7 @@ import (
 
 // A Found is the link that Find extracted from a text.
 type Found struct {
-	Frame []byte
+	Frame []byte // the link's binary content, decoded from its text
 	// Password is the generated password that accompanies the link. It is empty if the text has
 	// none, or several.
 	Password string
@@ -76,7 +76,7 @@ func squeeze(text string) squeezed {
 	return s
 }
 
-// frame returns the one frame that the text's links hold.
+// frame returns the frame that the text's links hold. It fails if they hold different frames.
 func (s squeezed) frame() ([]byte, error) {
 	heads := linkPrefix.FindAllStringIndex(s.text, -1)
 	if len(heads) == 0 {
@@ -119,7 +119,7 @@ func (s squeezed) frame() ([]byte, error) {
 func (s squeezed) bare() ([]byte, error) {
 	text := strings.Trim(s.text, "\"'<>()[]“”„‘’«»")
 	if upper := strings.ToUpper(text); strings.ContainsAny(text, ":/?#") ||
-		!strings.HasPrefix(upper, "J5J") && !strings.HasPrefix(text, "T1I") { // "OR" in either alphabet
+		!strings.HasPrefix(upper, "J5J") && !strings.HasPrefix(text, "T1I") { // the frame's leading "OR", in base32 or base64
 		return nil, fmt.Errorf("deeplink: read link: %w", ErrNoLink)
 	}
 	return decodePayload(text)
@@ -158,7 +158,7 @@ func (s squeezed) payload(start, limit int) (frame []byte, payload string, err e
 	return nil, rest, err
 }
 
-// decodePayload reads a frame in either alphabet.
+// decodePayload decodes a frame from base64 or base32.
 func decodePayload(payload string) ([]byte, error) {
 	if strings.HasPrefix(payload, "T1I") { // "OR" and a digit, in base64
 		return checked(url64.DecodeString(payload))

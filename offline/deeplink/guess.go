@@ -19,8 +19,9 @@ func (e *WeakError) Error() string {
 func (e *WeakError) Is(err error) bool { return err == ErrWeakPassword }
 
 // CheckPassword refuses a new password that is too easy to guess, whether it is for a link, a
-// user or an admin. names are public facts about its owner. Generated passwords (see Words)
-// always pass. Existing passwords are not checked.
+// user or an admin. The other arguments are names that are publicly connected with the
+// password's owner. Generated passwords (see Words) always pass. Existing passwords are not
+// checked.
 func CheckPassword(password []byte, names ...string) error {
 	if utf8.RuneCount(password) < MinPassword {
 		return ErrWeakPassword
@@ -62,8 +63,9 @@ var commonWords = []string{
 	"ichliebedich", "dragon", "monkey", "football", "fussball", "fußball", "baseball", "sunshine", "princess", "master", "hallo", "hello", "changeme", "default", "test",
 }
 
-// surprises counts the characters of text that are not predictable from the preceding ones, as
-// the next of a sequence or a repetition is. One of names counts as one character.
+// surprises counts the characters of text that are not predictable from the preceding ones. A
+// character is predictable if it continues a sequence or a repetition. Each of the given names
+// counts as one character.
 func surprises(text []rune, names []string) (n int) {
 	known := slices.Clone(commonWords)
 	for _, name := range names {
@@ -97,12 +99,12 @@ func surprises(text []rune, names []string) (n int) {
 	return n
 }
 
-// repeated returns the length of the longest run from at that also occurs earlier in text, or 0
-// if it is shorter than three characters.
-func repeated(text []rune, at int) (most int) {
-	for from := range at {
+// repeated returns the length of the longest run that starts at text[pos] and also occurs
+// earlier in text, or 0 if that run is shorter than three characters.
+func repeated(text []rune, pos int) (most int) {
+	for from := range pos {
 		l := 0
-		for at+l < len(text) && from+l < at && text[from+l] == text[at+l] {
+		for pos+l < len(text) && from+l < pos && text[from+l] == text[pos+l] {
 			l++
 		}
 		if l >= 3 {
@@ -112,21 +114,21 @@ func repeated(text []rune, at int) (most int) {
 	return most
 }
 
-// follows reports whether text[at] repeats the previous character, or continues a sequence that
-// the previous two began, in either direction.
-func follows(text []rune, at int) bool {
-	if at == 0 {
+// follows reports whether text[pos] repeats the previous character, or continues a sequence
+// that the previous two began, in either direction.
+func follows(text []rune, pos int) bool {
+	if pos == 0 {
 		return false
 	}
-	if text[at] == text[at-1] {
+	if text[pos] == text[pos-1] {
 		return true
 	}
-	if at < 2 {
+	if pos < 2 {
 		return false
 	}
 	for _, row := range sequences {
 		for i := 1; i+1 < len(row); i++ {
-			if row[i] == text[at-1] && (row[i-1] == text[at-2] && row[i+1] == text[at] || row[i+1] == text[at-2] && row[i-1] == text[at]) {
+			if row[i] == text[pos-1] && (row[i-1] == text[pos-2] && row[i+1] == text[pos] || row[i+1] == text[pos-2] && row[i-1] == text[pos]) {
 				return true
 			}
 		}

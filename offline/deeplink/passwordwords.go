@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// passwordWords are 7,776 English words of four to seven letters, in order, no
-// two with the same first five letters, of common homophones only one: 12.9 bits
-// each. Passwords are made of them (Words).
-// The list is frozen: what was handed out on paper is typed in later versions.
+// passwordWords are the 7,776 English words, in sorted order, of which generated passwords are
+// made (see Words). Each gives 12.9 bits. They have four to seven letters, no two share their
+// first five letters, and of common homophones only one is included. The list is frozen,
+// because passwords that were handed out on paper are typed into later versions.
 //
 // Selected from SCOWL by rank and spelling; its notice is the file NOTICE.
 var passwordWords = sync.OnceValue(func() []string {

@@ -26,25 +26,25 @@ var ErrNoRoomLink = errors.New("that is not an invite link of a group or room: t
 type Invitation struct {
 	Network [8]byte         `cbor:"1,keyasint"` // a prefix of the network's id
 	Room    [16]byte        `cbor:"2,keyasint"`
-	Maker   identity.UserID `cbor:"3,keyasint"` // the member who receives the request
+	Maker   identity.UserID `cbor:"3,keyasint"` // the member who made the link, and who receives the request to join
 	Token   [24]byte        `cbor:"4,keyasint"`
-	Ends    int64           `cbor:"5,keyasint"` // Unix time
-	Title   string          `cbor:"6,keyasint"` // as the maker states it; unverified
-	Group   bool            `cbor:"7,keyasint,omitempty"`
+	Ends    int64           `cbor:"5,keyasint"`           // expiry, in Unix seconds
+	Title   string          `cbor:"6,keyasint"`           // as the maker states it; unverified
+	Group   bool            `cbor:"7,keyasint,omitempty"` // the conversation is a group, not a room
 }
 
 // A Petition asks an admin to name the owner of a room.
 type Petition struct {
 	Network [8]byte         `cbor:"1,keyasint"`
-	Create  []byte          `cbor:"2,keyasint"` // the first operation, whose hash is the room's id
+	Create  []byte          `cbor:"2,keyasint"` // the operation that created the room; its hash is the room's id
 	Owner   identity.UserID `cbor:"3,keyasint"`
 	Parents [][32]byte      `cbor:"4,keyasint"`
 }
 
 // An Appointment is the admin's answer to a Petition.
 type Appointment struct {
-	Op    []byte `cbor:"1,keyasint"`
-	Admin []byte `cbor:"2,keyasint"` // the chain of its issuer
+	Op    []byte `cbor:"1,keyasint"` // the room operation that names the owner
+	Admin []byte `cbor:"2,keyasint"` // the certificate chain of the admin who signed Op
 }
 
 // AboutRoom is the set of types that a room link can hold.
@@ -64,6 +64,7 @@ var roomKinds = map[byte]string{
 	3: "this link names a room's owner: outrider room accept takes it",
 }
 
+// Sizes in bytes of a room link's header (kind and body length) and of its checksum.
 const roomHeader, roomCheck = 3, 4
 
 // RoomLink encodes v as a link.

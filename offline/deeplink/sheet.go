@@ -38,7 +38,7 @@ func SheetFrom(secret [32]byte) string {
 // positions and never words, because those are secret.
 type SheetError struct {
 	Count int    // the number of words given
-	Place int    // position of the first word that is not in the list, from 1; 0 if all are
+	Place int    // position of the first word that is not in the word list, from 1; 0 if all are in it
 	Word  string // that word as typed; show it only to the person who typed it
 }
 
@@ -86,7 +86,7 @@ func ReadSheet(text string) (secret [32]byte, err error) {
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 var (
-	items = regexp.MustCompile(`(?i)</?(?:li|b|strong|em|i|span|font|code)\b[^>]*>`) // inside a line
+	items = regexp.MustCompile(`(?i)</?(?:li|b|strong|em|i|span|font|code)\b[^>]*>`) // HTML tags that do not end a paragraph
 	tags  = regexp.MustCompile(`(?is)<style.*?</style>|<[^>]*>`)
 	blank = regexp.MustCompile(`\n[ \t]*\n`)
 )
@@ -95,6 +95,7 @@ func sheetWords(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
+// countListed returns how many words of list are in the word list.
 func countListed(list []string) (n int) {
 	for _, w := range list {
 		if _, ok := findWord(words, wordStart, strings.ToLower(w)); ok {
@@ -104,6 +105,7 @@ func countListed(list []string) (n int) {
 	return n
 }
 
+// fromWords decodes the words of a recovery phrase and verifies its checksum.
 func fromWords(list []string) (secret [32]byte, err error) {
 	var all [33]byte
 	for at, w := range list {

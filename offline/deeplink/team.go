@@ -20,8 +20,8 @@ const (
 // ErrVersion, for callers that do not know team links.
 var ErrIsTeam = fmt.Errorf("this link is for a team; use it with: outrider join --as NAME: %w", ErrVersion)
 
-// teamWire is the content of a team link: one separately signed join object for each person,
-// with their common fields stored once.
+// teamWire is the content of a team link, one link with which several people join a network. It
+// holds a separately signed join object for each person, with the common fields stored once.
 type teamWire struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   uint8
@@ -29,6 +29,7 @@ type teamWire struct {
 	Seats  []seatWire
 }
 
+// seatWire holds the fields of one person's join object that differ from the common ones.
 type seatWire struct {
 	_                      struct{} `cbor:",toarray"`
 	User                   string
@@ -36,6 +37,7 @@ type seatWire struct {
 	Signature              []byte
 }
 
+// content returns the encoded join object of one person, as it is signed.
 func (t teamWire) content(s seatWire) ([]byte, error) {
 	w := t.Common
 	w.User = s.User
@@ -44,8 +46,9 @@ func (t teamWire) content(s seatWire) ([]byte, error) {
 	return identity.Marshal(w)
 }
 
-// SealTeam makes one frame from several join objects. They may differ only in user and
-// delegate; the other fields are taken from the first.
+// SealTeam makes the encrypted frame (the binary content) of a team link from several join
+// objects. The objects may differ only in user and delegate; the other fields are taken from
+// the first object.
 func SealTeam(ctx context.Context, joins []Join, issuer identity.PrivateKey, password []byte, p kdf.Params) ([]byte, error) {
 	if len(joins) == 0 || len(joins) > MaxTeam {
 		return nil, fmt.Errorf("deeplink: a team of %d, not 1 to %d: %w", len(joins), MaxTeam, ErrTooLarge)

@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// kindUpdate is the first element of an update.
+	// kindUpdate is the first element of an update's content.
 	kindUpdate = 2
-	// flagUpdate is set in the kdf id of a frame that holds an update.
+	// flagUpdate marks a frame (a link's binary content) that holds an update. It is set in the
+	// header byte that identifies the key derivation function (kdf).
 	flagUpdate = 0x80
-	// kdfNetwork is the kdf id of a frame without a password. Its parameters
-	// are the low 24 bits of the generation of the network secret.
+	// kdfNetwork is the kdf id of a frame that is encrypted under the network secret and has no
+	// password. Its kdf parameters are the low 24 bits of that secret's generation number.
 	kdfNetwork = 3
 )
 
@@ -80,9 +81,10 @@ func SealUpdateTo(u Update, issuer identity.PrivateKey, s identity.NetworkSecret
 	return assemble(params, salt, s.LinkKey(salt), content, issuer), nil
 }
 
-// OpenUpdate decrypts a frame, and checks that the admin named in it signed it. It uses
-// password if the frame needs one, and secrets otherwise. The caller must check that this admin
-// belongs to the network (Chain) and signed the policy for it (Config.Verify).
+// OpenUpdate decrypts a frame, and checks that it was signed by the admin whom it names. It
+// decrypts with the password if the frame needs one, and otherwise with one of the network
+// secrets. The caller must check that this admin belongs to the network (Chain) and signed the
+// policy for that network (Config.Verify).
 //
 // Every error wraps one of ErrDamaged, ErrVersion, ErrTooLarge, ErrPassword, ErrSecret,
 // ErrIsJoin, ErrIssuer, kdf.ErrParams, kdf.ErrBusy or the context's error.
@@ -100,6 +102,8 @@ func OpenUpdate(ctx context.Context, frame, password []byte, secrets []identity.
 	return parseUpdate(f)
 }
 
+// openEither decrypts a frame with the password or with the matching network secret, whichever
+// the frame needs.
 func openEither(ctx context.Context, frame, password []byte, secrets []identity.NetworkSecret) (Frame, error) {
 	if NeedsPassword(frame) {
 		return Open(ctx, frame, password)

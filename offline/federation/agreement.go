@@ -23,11 +23,11 @@ import (
 
 // Limits.
 const (
-	MaxSpan    = 366 * 24 * time.Hour // of an agreement
+	MaxSpan    = 366 * 24 * time.Hour // longest duration of an agreement
 	MaxPeople  = 250                  // on each side, so that all fit in one room
 	MaxReaders = 8                    // archive users on each side
-	MaxAddrs   = 8
-	maxHalf    = 16 << 10
+	MaxAddrs   = 8                    // addresses of a gateway
+	maxHalf    = 16 << 10             // bytes of an encoded Half
 )
 
 // ErrMalformed is wrapped by every error about an invalid format.
@@ -40,7 +40,7 @@ type Half struct {
 	Readers []identity.UserID // the network's archive users, ascending
 	Border  identity.NodeID   // the network's federation gateway
 	Addrs   []netip.AddrPort  // the gateway's addresses
-	Until   time.Time         // whole minutes
+	Until   time.Time         // end of the agreement, in whole minutes
 	Answers Sum               // the Sum of the offer; zero in an offer
 
 	Admin identity.Certificate // set by Sign and ParseHalf
@@ -66,17 +66,17 @@ type halfWire struct {
 	Readers []identity.UserID
 	Border  identity.NodeID
 	Addrs   []string
-	Until   int64
+	Until   int64 // minutes since 1970
 	Answers Sum
-	Nonce   [32]byte // keeps the tag key secret from anyone who has not seen this half
+	Nonce   [32]byte // keeps Agreement.TagKey secret from anyone who has not seen this half
 }
 
 // The forms of signed data. The form is the first byte of what is signed.
 const (
-	formHalf byte = iota + 1
-	formStanding
-	formParting
-	formRoll
+	formHalf     byte = iota + 1 // an offer or an answer
+	formStanding                 // puts an agreement in force
+	formParting                  // terminates an agreement
+	formRoll                     // lists the users who take part
 )
 
 // signed is a body with its signature and the signing admin's certificate. A gateway signs
@@ -150,8 +150,9 @@ func sortedIDs(users []identity.UserID) []identity.UserID {
 	return append([]identity.UserID{}, slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))...)
 }
 
-// ParseHalf decodes a half, and checks that an admin of the network that it names has signed
-// it. Only comparing the Code of its Sum shows that this is the intended network.
+// ParseHalf decodes a half, and checks that it is signed by an admin of the network that the
+// half names. That does not show that this is the intended network: for that, the admins must
+// compare Sum().Code().
 func ParseHalf(raw []byte) (h Half, err error) {
 	if h, err = parseHalf(raw); err != nil {
 		return Half{}, fmt.Errorf("federation: %w", err)
@@ -207,8 +208,8 @@ var (
 	ErrPresets  = errors.New("the networks have different message lifetimes")
 )
 
-// Check returns an error unless the answer is to this offer, from another network with the same
-// preset.
+// Check returns an error unless a.Answer answers a.Offer, and comes from another network with
+// the same preset (message and key lifetimes).
 func (a Agreement) Check() error {
 	switch {
 	case a.Offer.Answers != Sum{} || a.Answer.Answers != a.Offer.Sum():
@@ -221,7 +222,8 @@ func (a Agreement) Check() error {
 	return nil
 }
 
-// Sum returns the hash that identifies the agreement. It is the answer's, which includes the offer's.
+// Sum returns the hash that identifies the agreement. It is the answer's hash, and the answer
+// contains the offer's hash.
 func (a Agreement) Sum() Sum { return a.Answer.Sum() }
 
 // Until returns the earlier of the two halves' end times.
@@ -229,8 +231,9 @@ func (a Agreement) Until() time.Time {
 	return slices.MinFunc([]time.Time{a.Offer.Until, a.Answer.Until}, time.Time.Compare)
 }
 
-// TagKey returns the key for the inbox tags under which users of the two networks start epochs
-// with each other.
+// TagKey returns the key from which inbox tags are derived for users of the two networks. An
+// inbox tag is the opaque address at which a user receives the start of an epoch, a sender's
+// new conversation key.
 func (a Agreement) TagKey() [32]byte {
 	return identity.Hash(identity.LabelBorderKey, a.Offer.raw, a.Answer.raw)
 }

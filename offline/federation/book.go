@@ -23,25 +23,27 @@ const (
 	maxParked = 16384
 )
 
-// A Pact is an agreement with its current state, from the viewpoint of one of its networks.
+// A Pact is a federation agreement between two networks with its current state, from the
+// viewpoint of one of them.
 type Pact struct {
 	Agreement
 	Ours, Theirs Half
-	Label        string // follows the @ in the names of the other network's users
-	Signed       time.Time
+	Label        string               // follows the @ in the names of the other network's users
+	Signed       time.Time            // when Admin put the agreement in force
 	Admin        identity.Certificate // the admin who put it in force in this network
 	Void         bool                 // that admin was removed
-	People       *roster.Roster       // the other network's roster
+	People       *roster.Roster       // the other network's roster: its users and their keys
 
-	Parting    Word              // the termination by an admin of this network, or nil
+	Parting    Word              // the signed termination by an admin of this network, or nil
 	TheyParted bool              // the other network has terminated it
 	Roll       []identity.UserID // the other network's participating users, sorted by id
-	RollAt     time.Time
+	RollAt     time.Time         // when the other network's gateway signed Roll
 }
 
-// A Book holds a network's agreements and the rosters of its partner networks. It is the
-// roster's Annex. Like the roster it writes nothing to disk, and its state depends only on the
-// set of statements applied. It is safe for concurrent use.
+// A Book holds a network's agreements and the rosters (users and keys) of its partner networks.
+// It is the home roster's Annex: that roster passes it the signed federation statements (see
+// Word). Like the roster, a Book writes nothing to disk, and its state depends only on the set
+// of statements applied. It is safe for concurrent use.
 type Book struct {
 	home  *roster.Roster
 	clock identity.Clock
@@ -55,14 +57,16 @@ type Book struct {
 	parked   []Word            // statements whose agreement is not known yet
 }
 
+// A partner is a network with which there is an agreement.
 type partner struct {
 	people *roster.Roster
-	bytes  int
+	bytes  int // size of its statements that are held; see maxPartnerBytes
 }
 
+// held describes a statement that the Book has applied.
 type held struct {
 	id     WordID
-	number uint64
+	number uint64 // of two statements with the same key, the higher number wins
 	size   int
 }
 
@@ -75,8 +79,8 @@ func NewBook(home *roster.Roster, clock identity.Clock, log *slog.Logger) *Book 
 	return b
 }
 
-// Pacts returns all agreements, oldest first. Of those with one network, the newest that is not
-// void applies.
+// Pacts returns all agreements, oldest first. If there are several with one network, the newest
+// that is not void applies.
 func (b *Book) Pacts() (list []Pact) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -100,7 +104,7 @@ func (b *Book) Has(id WordID) bool {
 
 // A parsedWord is a decoded statement, ready to be applied.
 type parsedWord struct {
-	key     [16]byte
+	key     [16]byte // statements with the same key replace each other
 	number  uint64
 	revoked bool     // its signer is revoked
 	partner *partner // the network whose quota it counts against, or nil
@@ -114,7 +118,8 @@ func keyOf(form byte, parts ...[]byte) [16]byte {
 	return [16]byte(sum[:16])
 }
 
-// Judge implements roster.Annex.
+// Judge implements roster.Annex. It reports whether a statement is genuine and new, without
+// applying it.
 func (b *Book) Judge(body []byte) roster.Verdict {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -130,7 +135,7 @@ func (b *Book) Judge(body []byte) roster.Verdict {
 	case err != nil:
 		v.Code = roster.Forged
 	case b.ids[id]:
-	case r.revoked, known && r.number < old.number: // the agent breaks a tie between equal numbers
+	case r.revoked, known && r.number < old.number: // the mesh's forwarding agent breaks a tie between equal numbers
 		v.Code, v.Err = roster.Superseded, roster.ErrSuperseded
 	}
 	return v
@@ -157,6 +162,8 @@ func (b *Book) judgePerson(w Word) roster.Verdict {
 	return v
 }
 
+// person unpacks a statement that carries a control object of a partner network. It returns the
+// object as a payload for that partner's roster.
 func (b *Book) person(w Word) (network identity.NetworkID, p *partner, payload []byte, err error) {
 	if len(w) <= 1+len(network) {
 		return network, nil, nil, ErrMalformed
@@ -169,7 +176,9 @@ func (b *Book) person(w Word) (network identity.NetworkID, p *partner, payload [
 	return network, p, p.people.Adopt(w[1+len(network):]), nil
 }
 
-// Apply implements roster.Annex.
+// Apply implements roster.Annex. It applies a statement and reports whether anything changed.
+// If the statement adds an agreement, the statements that waited for an agreement are tried
+// again.
 func (b *Book) Apply(body []byte) (news bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -216,7 +225,8 @@ func (b *Book) apply(w Word) (news bool, err error) {
 	return true, nil
 }
 
-// Keeps implements roster.Annex.
+// Keeps implements roster.Annex. It reports whether a statement is part of the current state,
+// so that every node should keep holding it.
 func (b *Book) Keeps(body []byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -244,6 +254,7 @@ func (b *Book) read(w Word) (r parsedWord, err error) {
 	return r, fmt.Errorf("a control message of a later version: %w", roster.ErrLater)
 }
 
+// readStanding verifies a statement that puts an agreement in force.
 func (b *Book) readStanding(w Word) (r parsedWord, err error) {
 	var body standingWire
 	s, err := unwrap(w[1:], &body)
@@ -282,8 +293,9 @@ func (b *Book) readStanding(w Word) (r parsedWord, err error) {
 	}}, nil
 }
 
-// readParting accepts a termination even from a removed admin. Otherwise the agreement would
-// stay in force on nodes that learn of the removal first.
+// readParting verifies a statement that terminates an agreement. It accepts one even from a
+// removed admin. Otherwise the agreement would stay in force on nodes that learn of the admin's
+// removal first.
 func (b *Book) readParting(w Word) (r parsedWord, err error) {
 	var body partingWire
 	s, err := unwrap(w[1:], &body)
@@ -311,6 +323,7 @@ func (b *Book) readParting(w Word) (r parsedWord, err error) {
 	}}, nil
 }
 
+// readRoll verifies the partner gateway's list of the users who take part in an agreement.
 func (b *Book) readRoll(w Word) (r parsedWord, err error) {
 	var body rollWire
 	s, err := unwrap(w[1:], &body)
@@ -330,8 +343,8 @@ func (b *Book) readRoll(w Word) (r parsedWord, err error) {
 	}}, s.verify(formRoll, p.Theirs.Root.ID(), p.Theirs.Border.PublicKey())
 }
 
-// readPerson leaves signature checks to the partner's roster, which defers an object until its
-// issuer is known.
+// readPerson decodes a statement that carries a partner's control object. It leaves signature
+// checks to the partner's roster, which defers an object until its issuer is known.
 func (b *Book) readPerson(w Word) (r parsedWord, err error) {
 	network, p, payload, err := b.person(w)
 	if err != nil {

@@ -11,12 +11,13 @@ import (
 	"outrider/offline/roster"
 )
 
-// A Word is a statement of federation: the body of a control object of roster.KindFederated.
-// Its first byte gives its form, and the content follows.
+// A Word is a signed statement about a federation agreement. It is the body of a control object
+// (an object that the mesh gives to every node) of roster.KindFederated. Its first byte, the
+// form, gives its type, and the content follows.
 type Word []byte
 
-// formPerson is the one form without a signature of its own: a network's id, and then one of
-// that network's control objects.
+// formPerson is the only form without a signature of its own. Its content is a network's id,
+// followed by one of that network's control objects.
 const formPerson byte = 5
 
 // A WordID identifies a statement on a connection between gateways.
@@ -47,8 +48,9 @@ type standingWire struct {
 	At     uint64 // ms since 1970
 }
 
-// Standing returns the statement that puts an agreement in force in the signer's network, and
-// gives the other network a label. Of two such statements about one network, the later applies.
+// Standing returns the statement that puts an agreement in force in the signer's network. label
+// is what follows the @ in the names of the other network's users. Of two such statements about
+// one network, the later applies.
 func Standing(home identity.NetworkID, a Agreement, label string, at time.Time, key identity.PrivateKey, admin identity.Certificate) (Word, error) {
 	return signWord(formStanding, home, standingWire{Offer: a.Offer.raw, Answer: a.Answer.raw, Label: label, At: uint64(at.UnixMilli())}, key, admin.Raw())
 }
@@ -76,8 +78,8 @@ func Roll(home identity.NetworkID, agreement Sum, at time.Time, people []identit
 	return signWord(formRoll, home, rollWire{Agreement: agreement, At: uint64(at.UnixMilli()), People: sortedIDs(people)}, border, nil)
 }
 
-// Person returns the statement that carries a decrypted control object of the network home to
-// another network.
+// Person returns the statement that carries a decrypted control object, such as a user's
+// certificate, from its home network to another network.
 func Person(home identity.NetworkID, plain []byte) Word {
 	return append(append(Word{formPerson}, home[:]...), plain...)
 }
@@ -105,7 +107,7 @@ var labelForm = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M
 
 // ValidLabel reports whether label may follow the @ in a user's name.
 func ValidLabel(label string) bool {
-	return utf8.RuneCountInString(label) <= 24 && labelForm.MatchString(label) // a count in the pattern would compile to megabytes
+	return utf8.RuneCountInString(label) <= 24 && labelForm.MatchString(label) // the length is checked here because a repeat count in the pattern would compile to megabytes
 }
 
 // LabelOf derives a label from a network's name. The result may still fail ValidLabel.

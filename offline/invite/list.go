@@ -18,18 +18,18 @@ import (
 
 // Limits of a list.
 const (
-	MaxPeople  = policy.MaxMembers // people in one list: as many as a security group can have
-	MaxBytes   = 4 << 20
+	MaxPeople  = policy.MaxMembers // people in one list: as many as a security group (the users under one policy) can have
+	MaxBytes   = 4 << 20           // size of the file
 	maxColumns = 256
-	maxNotes   = 200
+	maxNotes   = 200 // entries of List.Notes
 )
 
 // A Person is one row of a list.
 type Person struct {
-	Line   int
+	Line   int // line number in the file
 	Name   string
-	Groups []string
-	Guest  bool
+	Groups []string // security groups
+	Guest  bool     // the person gets time-limited access
 }
 
 // A List holds the people in a file, and how the file was interpreted.
@@ -38,11 +38,11 @@ type List struct {
 	Columns []Column
 	Notes   []string // skipped rows, and assumptions that the admin should check
 
-	spellings     map[string]string // of each group, as first seen
-	reorderedName bool              // a name was given as "Surname, Name", and a note says so
+	spellings     map[string]string // for each group's name, how the file spells the group
+	reorderedName bool              // a name was given as "Surname, Name", and Notes already says so
 }
 
-// Read is Parse that returns only the people.
+// Read is like Parse but returns only the people.
 func Read(raw []byte, check func(name string) error) ([]Person, error) {
 	l, err := Parse(raw, check)
 	return l.People, err
@@ -104,6 +104,7 @@ func Parse(raw []byte, check func(name string) error) (List, error) {
 	return l, nil
 }
 
+// note adds an entry to l.Notes, up to maxNotes of them.
 func (l *List) note(format string, args ...any) {
 	if len(l.Notes) < maxNotes {
 		l.Notes = append(l.Notes, fmt.Sprintf(format, args...))
@@ -112,34 +113,43 @@ func (l *List) note(format string, args ...any) {
 	}
 }
 
-func (l *List) skip(r table.Row, as string) {
-	l.note("line %d (%.40s) is skipped as %s", r.Line, strings.TrimSpace(strings.Join(r.Cells, " ")), as)
+// skip adds a note that row r was skipped, and as what kind of row.
+func (l *List) skip(r table.Row, kind string) {
+	l.note("line %d (%.40s) is skipped as %s", r.Line, strings.TrimSpace(strings.Join(r.Cells, " ")), kind)
 }
 
 // dropNonPeople removes repeated headings, totals and comments from rows.
+//
+// A row is a total if its text or its first cell is a word such as "Total". The last row is a
+// total too if it holds only a formula or the number of people above it. That second rule
+// applies only if every person above has letters in their row, because otherwise a bare number
+// may be a callsign.
 func (l *List) dropNonPeople(head table.Row, rows []table.Row) (people []table.Row) {
-	lettered := true // every row so far has a word, so a bare number is not a callsign
+	allHaveLetters := true // every person so far has letters in their row
 	for i, r := range rows {
 		text := word(strings.ReplaceAll(strings.Join(r.Cells, " "), "#FORMULA", ""))
 		switch {
 		case slices.Equal(r.Cells, head.Cells):
 			l.skip(r, "repeated headings")
-		case totals[text], text == "" && lettered && i > 0 && i == len(rows)-1 && slices.Contains([]string{fmt.Sprint(len(people)), "#FORMULA"}, strings.Join(r.Cells, "")),
+		case totals[text], text == "" && allHaveLetters && i > 0 && i == len(rows)-1 && slices.Contains([]string{fmt.Sprint(len(people)), "#FORMULA"}, strings.Join(r.Cells, "")),
 			totals[word(r.Cells[0])] && len(r.Cells[0]) > len("Sum"): // Sum is also a surname
 			l.skip(r, "a total")
 		case strings.HasPrefix(r.Cells[0], "# "):
 			l.skip(r, "a comment")
 		default:
 			people = append(people, r)
-			lettered = lettered && text != ""
+			allHaveLetters = allHaveLetters && text != ""
 		}
 	}
 	return people
 }
 
-// converted matches what a spreadsheet makes of a cell such as 1-2, and its error values.
+// converted matches cells that a spreadsheet program has replaced: a date, which it makes of
+// text such as 1-2, or an error value such as #REF!.
 var converted = regexp.MustCompile(`^(\d{4}-\d\d-\d\d[ T].*|\d\d?[./]\d\d?[./]\d{4}|\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|#[A-Z][A-Z/0]+[!?]?)$`)
 
+// person reads one row. The person's name is the callsign if there is one, else the name
+// column, else the first and last name. "Surname, Name" in the name column is reordered.
 func (l *List) person(r table.Row) (p Person, err error) {
 	p.Line = r.Line
 	names := map[string]string{}
@@ -183,6 +193,8 @@ func (l *List) person(r table.Row) (p Person, err error) {
 	return p, nil
 }
 
+// isGuest interprets a cell of a role column ("guest" or "member") or of a guest column (also
+// "yes" or "no").
 func isGuest(c Column, cell string) (bool, error) {
 	key := typed.Fold(cell)
 	if is, known := guestRoles[string(key)]; known {
@@ -197,6 +209,8 @@ func isGuest(c Column, cell string) (bool, error) {
 	return false, fmt.Errorf("%.40q in column %s does not say whether this is a guest: write yes or no", cell, c.Letter)
 }
 
+// addGroups adds the security groups that cell lists to p, except the default group. It fails
+// if two different spellings would give the same group name.
 func (l *List) addGroups(p *Person, c Column, cell string) error {
 	if slices.Contains([]string{"-", "–", "—", "n/a"}, strings.ToLower(cell)) {
 		return nil
@@ -211,14 +225,14 @@ func (l *List) addGroups(p *Person, c Column, cell string) error {
 			return fmt.Errorf("%.40q cannot name a group: use a few words", text)
 		}
 		g := GroupName(text)
-		if headings[word(c.Heading)] == unit && len(word(text)) < 2 { // platoon 1 is not squad 1
+		if headings[word(c.Heading)] == unit && len(word(text)) < 2 { // the heading becomes part of the name, so that platoon 1 and squad 1 differ
 			g = GroupName(word(c.Heading) + " " + text)
 		}
-		switch before, seen := l.spellings[g]; {
+		switch earlierSpelling, seen := l.spellings[g]; {
 		case g == policy.Default:
 			continue
-		case seen && before != spelling:
-			return fmt.Errorf("%.40q and %.40q would both be the group %s; spell them alike, or more differently", before, spelling, g)
+		case seen && earlierSpelling != spelling:
+			return fmt.Errorf("%.40q and %.40q would both be the group %s; spell them alike, or more differently", earlierSpelling, spelling, g)
 		case !seen && g != spelling:
 			l.note("%.40q is the group %s", text, g)
 		}

@@ -20,7 +20,7 @@ type Sheet struct {
 	Network, Name  string
 	Link, Password string
 	Expires        time.Time
-	PageLink       string // Link as an https address, which a phone's camera opens; may be empty
+	PageLink       string // the same link as an https address, which a phone's camera opens; may be empty
 }
 
 // fileHeader begins a file of sheets. The HTML needs no closing tags, so each sheet is complete
@@ -88,11 +88,12 @@ func OpenSheets(path string) (*Sheets, error) {
 // Add appends a sheet and syncs it to disk.
 func (s *Sheets) Add(sheet Sheet) error { return s.AddAll([]Sheet{sheet}) }
 
-// pendingSuffix names the file that holds links until their sheets are rendered. Rendering
-// takes a while, and the links exist nowhere else.
+// pendingSuffix is appended to the HTML file's name to name the pending file, which holds the
+// links until their sheets are rendered. Rendering takes a while, and the links exist nowhere
+// else.
 const pendingSuffix = ".pending"
 
-// AddAll is Add for several sheets. If it is interrupted, Resume finishes it.
+// AddAll is like Add for several sheets. If AddAll is interrupted, Resume writes the sheets.
 func (s *Sheets) AddAll(sheets []Sheet) error {
 	raw, err := json.Marshal(sheets)
 	if err != nil {
@@ -117,8 +118,8 @@ func (s *Sheets) AddAll(sheets []Sheet) error {
 	return nil
 }
 
-// Resume writes the sheets that an interrupted run left pending, and reports whether
-// there were any. Some may then be in the file twice.
+// Resume writes the sheets that an interrupted AddAll left pending, and reports whether there
+// were any. Some sheets may then be in the file twice.
 func Resume(path string) (bool, error) {
 	raw, err := os.ReadFile(path + pendingSuffix)
 	if errors.Is(err, os.ErrNotExist) {
@@ -135,9 +136,10 @@ func Resume(path string) (bool, error) {
 	return true, errors.Join(s.AddAll(sheets), s.Close())
 }
 
+// write renders one sheet with its QR code and appends it to the file.
 func (s *Sheets) write(sheet Sheet) error {
 	code, err := deeplink.QR(sheet.PageLink)
-	if sheet.PageLink == "" || err != nil { // a long host name may not fit
+	if sheet.PageLink == "" || err != nil { // with a long host name, PageLink may not fit in a QR code
 		code, err = deeplink.QR(sheet.Link)
 	}
 	if err != nil {

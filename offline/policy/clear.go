@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// checkClear allows unencrypted forwarding only for the version's own default rooms, because
+// checkClear validates c.Clear, the titles of the rooms whose messages may be forwarded
+// unencrypted. Only the default rooms that this policy version defines are allowed, because
 // nobody can give their titles to another room.
 func (c Config) checkClear() error {
 	if !slices.Equal(c.Clear, titles(c.Clear)) {

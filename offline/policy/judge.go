@@ -7,8 +7,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Source is how a version reached this node. A higher source outranks a lower one regardless
-// of version numbers, because it is more directly from the admin.
+// A Source is how a version of a policy reached this node. A higher source outranks a lower one
+// regardless of version numbers, because it comes more directly from the admin.
 type Source uint8
 
 // The sources.
@@ -35,18 +35,19 @@ type Version struct {
 	Config
 	Signed identity.SignedConfig
 	Source Source
-	// Unverified is set if it was accepted under an untrusted clock.
+	// Unverified is set if the version was accepted while the clock was not trusted.
 	Unverified bool
-	// Limited is set if its issuer lacks some admin role, and so cannot set the archive user.
+	// Limited is set if the issuer is a limited admin: one who lacks some admin role, and so
+	// cannot set the archive user. An admin with all roles is a full admin.
 	Limited bool
 }
 
 // A Group is one security group's policy in force.
 type Group struct {
-	Version        // if several are in force: the signed form of one, and the merged content of all
+	Version        // if several versions are in force: the signed form of one, and the merged content of all
 	Seen    uint64 // the group's highest version number seen
 	// Against holds the hashes of the other versions in force, if one admin has signed two
-	// different ones under the same number. The stricter value of each field then applies.
+	// different versions under the same number. The stricter value of each field then applies.
 	Against [][32]byte
 	// Merged is set if admins changed the policy concurrently. That is not a fault.
 	Merged bool
@@ -60,7 +61,7 @@ type Group struct {
 	AudienceIgnored bool
 
 	approved []identity.UserID // the members according to full admins' versions
-	guarded  bool              // those versions name default rooms
+	guarded  bool              // full admins' versions name default rooms
 }
 
 // A State is the result of judging all known versions.
@@ -73,7 +74,7 @@ type State struct {
 	// do, everything that a policy can forbid is forbidden, in the name of the group Unknown.
 	Lost bool
 	// Released lists, sorted by id, the users whom only limited admins have taken out of a
-	// group. That does not admit them to the rooms of "default".
+	// group. Such a removal does not admit them to the rooms of the group "default".
 	Released []identity.UserID
 }
 
@@ -81,8 +82,8 @@ type State struct {
 const Unknown = "?"
 
 // Judge computes the policies in force. For each group it takes the versions that are not
-// withdrawn, keeps those of the highest source, and merges those that no other replaces. The
-// order of the versions does not matter.
+// withdrawn, and keeps those of the highest source. It then merges the kept versions that no
+// other version replaces. The order of the versions does not matter.
 func Judge(versions []Version) State {
 	st := State{Withdrawn: map[string]uint64{}}
 	byGroup := map[string][]Version{}
@@ -102,16 +103,17 @@ func Judge(versions []Version) State {
 		}
 	}
 	slices.SortFunc(st.Groups, func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
-	if rest := st.defaultGroup(); rest == nil || !rest.guarded {
+	if defaultGroup := st.defaultGroup(); defaultGroup == nil || !defaultGroup.guarded {
 		st.Released = nil
 	}
 	slices.SortFunc(st.Released, identity.UserID.Compare)
 	return st
 }
 
-// judgeGroup takes the archive user and the audience of rooms from full admins' versions, and
-// the rest from all versions. Nodes keep each admin's newest version, so a limited admin cannot
-// displace the former.
+// judgeGroup computes one group's policy. It takes the archive user and the readers of default
+// rooms from full admins' versions, and the rest from all versions. Nodes keep each admin's
+// newest version, so a limited admin cannot displace a full admin's version. The second result
+// is the highest withdrawn version number, or 0.
 func judgeGroup(list []Version) (g Group, withdrawn uint64) {
 	full, _ := inForce(without(list, func(v Version) bool { return v.Limited }))
 	if !full.Compliance.IsZero() {
@@ -136,7 +138,8 @@ func without(list []Version, drop func(Version) bool) []Version {
 	return slices.DeleteFunc(slices.Clone(list), drop)
 }
 
-// inForce merges the versions of one group that count. g.Withdrawn is set if only withdrawals count.
+// inForce merges those versions of one group that are neither withdrawn, outranked nor
+// replaced. g.Withdrawn is set if only withdrawals remain.
 func inForce(list []Version) (g Group, withdrawn uint64) {
 	if len(list) == 0 {
 		return g, 0
@@ -164,7 +167,7 @@ func inForce(list []Version) (g Group, withdrawn uint64) {
 		return slices.ContainsFunc(best, func(other Version) bool { return other.Replaces(v) })
 	})
 	top := slices.MaxFunc(heads, func(a, b Version) int { return cmp.Compare(a.Sequence, b.Sequence) }).Sequence
-	for _, v := range standing { // a number must mean one content, so merge it across sources
+	for _, v := range standing { // one version number must mean one content, so merge that number across sources
 		if v.Sequence == top && v.Source < source {
 			heads = append(heads, v)
 		}
@@ -175,23 +178,26 @@ func inForce(list []Version) (g Group, withdrawn uint64) {
 }
 
 // Replaces reports whether v has a higher number than another version of its group, and v's
-// issuer knew that version. A version without a history is assumed to know all others, except
-// those that its issuer signed after a restore.
+// issuer knew that version. If v has no history of edits, its issuer is assumed to have known
+// all other versions, except those that the same issuer signed after a restore from backup.
 func (v Version) Replaces(other Version) bool {
 	return v.Sequence > other.Sequence && v.covers(other)
 }
 
+// covers reports whether v's issuer knew the other version, as described at Replaces.
 func (v Version) covers(other Version) bool {
 	return v.history == nil && v.Signed.Issuer != other.Signed.Issuer || v.author() == other.author() || v.includes(other.author(), other.Sequence)
 }
 
-// withdraws is Replaces for a withdrawal. It also ends links and files that its issuer did not
-// know of, because a leaked one may not have been applied anywhere yet.
+// withdraws is like Replaces, for a v that is a withdrawal. A withdrawal also ends versions in
+// links and files that its issuer did not know of, because a leaked link or file may not have
+// been applied anywhere yet.
 func (v Version) withdraws(other Version) bool {
 	return v.Sequence >= other.Sequence && (!other.Pushed || v.covers(other))
 }
 
-// equivocates reports whether list has two different versions by the same author.
+// equivocates reports whether list has two different versions by the same author: one admin's
+// series of version numbers.
 func equivocates(list []Version) bool {
 	hashOf := map[author][32]byte{}
 	for _, v := range list {
@@ -203,6 +209,7 @@ func equivocates(list []Version) bool {
 	return false
 }
 
+// lists reports whether user is in c.Members.
 func (c Config) lists(user identity.UserID) bool {
 	_, in := slices.BinarySearchFunc(c.Members, user, identity.UserID.Compare)
 	return in

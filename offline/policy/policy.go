@@ -66,16 +66,16 @@ var ErrMalformed = identity.ErrMalformed
 // A Config is one version of a group's policy.
 type Config struct {
 	Group      string
-	Sequence   uint64
-	Supersedes [32]byte // hash of the version that its issuer meant to replace, or zero
-	Pushed     bool     // sent over the mesh; otherwise exported as a link or file
-	NotBefore  time.Time
-	Expires    time.Time // until when it may be applied; required if it is exported
-	MaxAge     time.Duration
+	Sequence   uint64        // version number
+	Supersedes [32]byte      // hash of the version that its issuer meant to replace, or zero
+	Pushed     bool          // sent over the mesh; otherwise exported as a link or file
+	NotBefore  time.Time     // when the version was made
+	Expires    time.Time     // until when it may be applied; required if it is exported
+	MaxAge     time.Duration // how long after NotBefore it may be applied, by admin-signed times; 0 for no limit
 	Members    []identity.UserID
-	Switches   Switches
+	Switches   Switches        // the policy options
 	Compliance identity.UserID // the archive user, or zero
-	Withdrawn  bool
+	Withdrawn  bool            // this version and all before it are void
 
 	// ReaderKey is the pinned key of the archive user. Zero, as in releases 1 and 2, accepts any key.
 	ReaderKey identity.PublicKey
@@ -91,7 +91,7 @@ type Config struct {
 	// Later is set by Read if a newer release wrote keys that this one cannot enforce.
 	Later bool
 
-	history []edit // see Follow
+	history []edit // the edits that this version includes; see Follow
 }
 
 // body is the wire form of a Config, without the fields of identity.SignedConfig.

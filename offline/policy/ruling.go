@@ -9,7 +9,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Ruling is the combined options of one user, with the groups that they come from.
+// A Ruling holds the policy options in force for one user, with the security groups that they
+// come from.
 type Ruling struct {
 	Switches
 	Groups []string // the user's groups, or "default"; empty if no policy is known
@@ -21,8 +22,9 @@ type Ruling struct {
 }
 
 // Policy returns the options in force for a user: the strictest value of each among the groups
-// that list the user, or else the values of the group "default". The tag of "default" is the
-// network's tag, and applies to every user whose groups have none.
+// that list the user, or else the values of the group "default". The option Tag (a label such
+// as red:SECRET) of "default" is the whole network's, and applies to every user whose groups
+// set none.
 func (s State) Policy(user identity.UserID) Ruling {
 	r := Ruling{Switches: Allowed}
 	for _, g := range s.groupsOf(user) {
@@ -31,7 +33,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 	if rest := s.defaultGroup(); rest != nil {
 		r.Tag = cmp.Or(r.Tag, rest.Switches.Tag)
 	}
-	if s.Lost {
+	if s.Lost { // disk damage has destroyed policies
 		r.Switches, r.KeepTracks = r.Stricter(whenLost), 0
 		// Erase nothing because of a rule that may have been withdrawn.
 		r.KeepDays = 0
@@ -67,6 +69,7 @@ func (s State) groupsOf(user identity.UserID) (in []*Group) {
 	return in
 }
 
+// add tightens r with the options of one more group.
 func (r *Ruling) add(g *Group) {
 	sw := g.Switches
 	if len(r.Groups) == 0 {
@@ -105,8 +108,9 @@ func (s State) Settings(user identity.UserID) map[string]Setting {
 // default value.
 func (s State) By(user identity.UserID, name string) string { return s.Settings(user)[name].Group }
 
-// sourceGroup returns the first of the user's groups that has this value of row. For a value
-// that combines several, it returns the first group that contributes to it.
+// sourceGroup returns the first of the user's groups in which the option row has the given
+// value. If the value combines several groups' values, it returns the first group that
+// contributes.
 func (s State) sourceGroup(user identity.UserID, row Switch, value string) string {
 	in := s.groupsOf(user)
 	if i := slices.IndexFunc(in, func(g *Group) bool { return row.Value(g.Config) == value }); i >= 0 {

@@ -85,14 +85,15 @@ type Switch struct {
 	NetworkWide bool
 	// Privileged options admit people or destroy keys, so only full admins may set them.
 	Privileged bool
-	// may is the action that the stricter value forbids, as in "may no longer ...". If it is
-	// empty, changes are described with Says.
+	// may is the action that the stricter value forbids, as in "may no longer ...". If this
+	// field is empty, changes are described with Says.
 	may string
-	// key is the option's key in a body's map of switches, or 0 if it has a key in the body itself.
+	// key is the option's key in the map of switches of an encoded policy. It is 0 for an
+	// option that has a top-level key there.
 	key uint64
 	// lost is the option's value while a node's policies are damaged. Empty means the default.
-	lost string
-	field
+	lost  string
+	field // formats, parses, merges and encodes the value
 }
 
 // Table lists all options in display order. An option's flag, API field and descriptions are
@@ -280,7 +281,8 @@ func (s Switches) encode() map[uint64]any {
 	return out
 }
 
-// decode sets the options from a body's map of switches. later reports whether any is unknown.
+// decode sets the options from an encoded policy's map of switches. The first result reports
+// whether any option is unknown, because a later release wrote it.
 func (c *Config) decode(switches map[uint64]any) (later bool, err error) {
 	for key, v := range switches {
 		i := slices.IndexFunc(Table, func(s Switch) bool { return s.key == key && key != 0 })

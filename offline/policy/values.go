@@ -58,22 +58,23 @@ type field struct {
 	fromWire func(*Config, any) bool
 }
 
-// fieldOf makes the field for the value that at points to. stricter merges two values.
-func fieldOf[T any](kind Kind, at func(*Config) *T, show func(T) string, parse func(string) (T, error), stricter func(a, b T) T) field {
+// fieldOf makes the field for one value of a Config. locate returns a pointer to that value,
+// and stricter merges two values.
+func fieldOf[T any](kind Kind, locate func(*Config) *T, show func(T) string, parse func(string) (T, error), stricter func(a, b T) T) field {
 	return field{
 		kind: kind,
-		show: func(c *Config) string { return show(*at(c)) },
+		show: func(c *Config) string { return show(*locate(c)) },
 		parse: func(c *Config, text string) error {
 			v, err := parse(text)
 			if err == nil {
-				*at(c) = v
+				*locate(c) = v
 			}
 			return err
 		},
-		tighten: func(c, other *Config) { *at(c) = stricter(*at(c), *at(other)) },
-		toWire:  func(c *Config) any { return *at(c) },
+		tighten: func(c, other *Config) { *locate(c) = stricter(*locate(c), *locate(other)) },
+		toWire:  func(c *Config) any { return *locate(c) },
 		fromWire: func(c *Config, v any) (ok bool) {
-			*at(c), ok = v.(T)
+			*locate(c), ok = v.(T)
 			return ok
 		},
 	}
@@ -88,11 +89,11 @@ func forbids(at func(*Config) *bool) field { return onOff(at, false, true) }
 // demands is the field for an option that is on, and stricter, when its bool is true.
 func demands(at func(*Config) *bool) field { return onOff(at, true, true) }
 
-// onOff is the field for a bool. on is the value that is shown as "on", and strict is the
-// stricter value.
-func onOff(at func(*Config) *bool, on, strict bool) field {
+// onOff is the field for a bool. onValue is the value that is shown as "on", and strictValue is
+// the stricter value.
+func onOff(at func(*Config) *bool, onValue, strictValue bool) field {
 	show := func(v bool) string {
-		if v == on {
+		if v == onValue {
 			return On
 		}
 		return Off
@@ -101,9 +102,9 @@ func onOff(at func(*Config) *bool, on, strict bool) field {
 		if text != On && text != Off {
 			return false, errors.New("use on or off")
 		}
-		return (text == On) == on, nil
+		return (text == On) == onValue, nil
 	}
-	f := fieldOf(OnOff, at, show, parse, func(a, b bool) bool { return (a == strict || b == strict) == strict })
+	f := fieldOf(OnOff, at, show, parse, func(a, b bool) bool { return (a == strictValue || b == strictValue) == strictValue })
 	f.toWire = func(*Config) any { return true } // true means "not the default"
 	f.fromWire = func(c *Config, v any) bool {
 		set, ok := v.(bool)
@@ -129,13 +130,14 @@ func onOffAuto(at func(*Config) *string) field {
 // lower returns the stricter of two limits, where the zero value means no limit.
 func lower[T cmp.Ordered](a, b T) T { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// inUnits makes f encode its limit as a whole number of units.
-func inUnits[T uint16 | uint64 | time.Duration](f field, at func(*Config) *T, unit, most T) field {
+// inUnits makes f encode its value on the wire as a whole number of units. Decoding rejects a
+// value above limit.
+func inUnits[T uint16 | uint64 | time.Duration](f field, at func(*Config) *T, unit, limit T) field {
 	f.toWire = func(c *Config) any { return uint64(*at(c) / unit) }
 	f.fromWire = func(c *Config, v any) bool {
 		n, ok := v.(uint64)
 		*at(c) = T(n) * unit
-		return ok && n <= uint64(most/unit)
+		return ok && n <= uint64(limit/unit)
 	}
 	return f
 }
@@ -163,6 +165,7 @@ var (
 	timeUnits = []unit{{"d", uint64(24 * time.Hour)}, {"h", uint64(time.Hour)}, {"m", uint64(time.Minute)}}
 )
 
+// amountText formats n in the largest of the units that divides it. Zero is "off".
 func amountText(n uint64, units []unit) string {
 	if n == 0 {
 		return Off
@@ -174,11 +177,12 @@ func amountText(n uint64, units []unit) string {
 	return strconv.FormatUint(n/u.size, 10) + u.name
 }
 
-func amount(text string, units []unit, most uint64) (n uint64, ok bool) {
+// amount parses a number with one of the units, up to limit. "off" gives 0.
+func amount(text string, units []unit, limit uint64) (n uint64, ok bool) {
 	digits := strings.TrimRightFunc(text, unicode.IsLetter)
 	i := slices.IndexFunc(units, func(u unit) bool { return strings.EqualFold(u.name, text[len(digits):]) })
 	n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 64)
-	if i < 0 || err != nil || n == 0 || n > most/units[i].size {
+	if i < 0 || err != nil || n == 0 || n > limit/units[i].size {
 		return 0, text == Off
 	}
 	return n * units[i].size, true
@@ -201,12 +205,12 @@ func size(at func(*Config) *uint64) field {
 	return inUnits(fieldOf(Text, at, SizeText, parse, lower), at, 1, maxFile)
 }
 
-// span returns a parser for durations that are multiples of step. It also accepts Go's forms,
-// such as 1h30m.
-func span(step, most time.Duration, advice string) func(string) (time.Duration, error) {
+// span returns a parser for durations that are multiples of step, up to limit. The parser also
+// accepts Go's forms, such as 1h30m. advice is the text of its error.
+func span(step, limit time.Duration, advice string) func(string) (time.Duration, error) {
 	return func(text string) (time.Duration, error) {
-		n, ok := amount(text, timeUnits, uint64(most))
-		if d, err := time.ParseDuration(text); err == nil && d > 0 && d <= most {
+		n, ok := amount(text, timeUnits, uint64(limit))
+		if d, err := time.ParseDuration(text); err == nil && d > 0 && d <= limit {
 			n, ok = uint64(d), true
 		}
 		if !ok || n%uint64(step) != 0 {
@@ -221,15 +225,15 @@ func lifetime(at func(*Config) *time.Duration) field {
 	return inUnits(fieldOf(Text, at, SpanText, parse, lower), at, time.Minute, maxLifetime)
 }
 
-// tracks is the field for KeepTracks. That is a permission and not a limit, so zero is its
-// strictest value.
+// tracks is the field for KeepTracks. That option is a permission and not a limit, so zero is
+// its strictest value.
 func tracks(at func(*Config) *time.Duration) field {
 	parse := span(time.Hour, MaxKeepTracks, "give whole hours or days from 1h to 30d, or off")
 	return fieldOf(Text, at, SpanText, parse, func(a, b time.Duration) time.Duration { return min(a, b) })
 }
 
-// fileExtensions is the field for a sorted, comma-separated list of extensions. It stores None
-// as it is, and All as "".
+// fileExtensions is the field for a sorted, comma-separated list of extensions. The keyword
+// None is stored unchanged, and the keyword All as "".
 func fileExtensions(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		if text == All {
@@ -277,13 +281,14 @@ func hosts(at func(*Config) *string) field {
 	return fieldOf(Text, at, orNone, parse, intersectLists)
 }
 
-// ShowsInline reports whether types, a value of PreviewTypes, lets the named file be shown inline.
+// ShowsInline reports whether a value of the option PreviewTypes lets the named file be shown inline.
 func ShowsInline(types, name string) bool {
 	dot := strings.LastIndexByte(name, '.')
 	return types == "" || types != None && dot >= 0 && slices.Contains(strings.Split(types, ","), strings.ToLower(name[dot+1:]))
 }
 
-// Colours lists the colours of tags, from the lowest rank to the highest.
+// Colours lists the colours of tags (labels on the screen, such as red:SECRET), from the lowest
+// rank to the highest.
 var Colours = []string{"grey", "green", "purple", "blue", "red", "orange", "yellow"}
 
 // ReadTag splits a value of Switches.Tag. Both results are empty if there is no tag.
@@ -292,15 +297,16 @@ func ReadTag(value string) (colour, name string) {
 	return colour, name
 }
 
-// oneLine reports whether text has 1 to most characters and is safe to display: no line breaks,
-// control characters or changes of direction.
-func oneLine(text string, most int) bool {
+// oneLine reports whether text has 1 to limit characters and is safe to display: no line
+// breaks, control characters or changes of direction.
+func oneLine(text string, limit int) bool {
 	breaks := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) }
-	return text != "" && utf8.ValidString(text) && utf8.RuneCountInString(text) <= most && !strings.ContainsFunc(text, breaks)
+	return text != "" && utf8.ValidString(text) && utf8.RuneCountInString(text) <= limit && !strings.ContainsFunc(text, breaks)
 }
 
 func orNone(s string) string { return cmp.Or(s, None) }
 
+// tag is the field for a tag. Of two tags, the one whose colour ranks higher wins.
 func tag(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		if text == None {
@@ -334,8 +340,8 @@ func SplitLines(value string) []string {
 	return strings.Split(value, "\n")
 }
 
-// answers is the field for quick answers. They restrict nothing, so a user in two groups gets
-// those of both.
+// answers is the field for quick answers, texts that a user sends with one tap. They restrict
+// nothing, so a user in two groups gets the answers of both.
 func answers(at func(*Config) *string) field {
 	distinct := func(lists ...[]string) (out []string) {
 		for _, line := range slices.Concat(lists...) {

@@ -9,7 +9,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// KindFederated is the kind of the control objects of federation. An Annex validates and keeps them.
+// KindFederated is the kind of the control objects (signed objects that the mesh gives to every
+// node) that concern federation with other networks. An Annex validates and keeps them.
 const KindFederated Kind = 28
 
 // An Annex handles the objects of KindFederated for the roster. Its methods correspond to the
@@ -21,12 +22,14 @@ type Annex interface {
 	Keeps(body []byte) bool
 }
 
-// errAnnexed is the error that read returns together with an object that the Annex must validate.
+// errAnnexed is the error that Roster.read returns together with an object that the Annex must
+// validate.
 var errAnnexed = fmt.Errorf("nobody here judges what networks say to each other: %w", ErrLater)
 
 // UseAnnex sets the Annex. Call it before the first object is judged or applied.
 func (r *Roster) UseAnnex(a Annex) { r.annex = a }
 
+// annexed reports whether err is errAnnexed and there is an Annex to take the object.
 func (r *Roster) annexed(err error) bool { return r.annex != nil && errors.Is(err, errAnnexed) }
 
 func (r *Roster) applyAnnexed(body []byte) error {
@@ -44,9 +47,10 @@ func (r *Roster) Announce() {
 	r.announce()
 }
 
-// Abroad returns an empty roster for a federated network. It has none of that network's
-// secrets, and dates signed by that network's admins do not move the local clock. Pass its
-// objects through Adopt.
+// Abroad returns an empty roster for the users and keys of another, federated network. The
+// roster has none of that network's secrets, and dates signed by that network's admins do not
+// move the local clock. Convert that network's objects with Adopt before judging or applying
+// them.
 func Abroad(root *identity.RootRecord, clock identity.Clock, log *slog.Logger) *Roster {
 	return New(root, []identity.NetworkSecret{{Generation: 1}}, struct{ identity.Clock }{clock}, log)
 }
@@ -63,19 +67,20 @@ func (r *Roster) Adopt(plain []byte) []byte {
 type Export struct {
 	Plain  []byte
 	Holder identity.UserID // the user that it is about; zero for an admin's revocations and removal
-	Step   int             // dependency order: validating it needs the objects of lower steps
+	Step   int             // dependency order: validating the object needs the objects of lower steps
 	Admins [][]byte        // plaintexts of the admin certificates that it depends on
 }
 
-// exportSteps gives the Step of each kind that may leave the network. Nodes, tickets and
-// policies never do.
+// exportSteps gives the Step of each kind that may leave the network. Node certificates, join
+// links' certificates and policies never leave it.
 var exportSteps = map[Kind]int{KindRemoval: 1, KindUser: 1, KindDevice: 2, KindPrekey: 3, KindLastResort: 3, KindProfile: 3, KindRevocation: 3}
 
 // Crosses reports whether objects of kind k are accepted from a federated network.
 func Crosses(k Kind) bool { return k == KindAdmin || exportSteps[k] > 0 }
 
 // Place returns the Key and Number that Judge's Verdict would have, without judging the object.
-// ok is false while its issuer is unknown.
+// Among objects with the same key, the highest number wins. The last result is false while the
+// object's issuer is unknown.
 func (r *Roster) Place(payload []byte) (key [16]byte, number uint64, ok bool) {
 	o, err := r.read(payload)
 	if err != nil {

@@ -15,7 +15,7 @@ type Admin struct {
 	Removed bool
 }
 
-// Admins lists the founder, and then the others by key.
+// Admins lists the admins: the one who founded the network, and then the others sorted by key.
 func (r *register) Admins() (out []Admin) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -49,15 +49,17 @@ func (r *register) Removed(c identity.Certificate) bool {
 	return r.state.removed(c)
 }
 
-// Shielded reports whether key is protected from revocation by the admin whose certificate is by.
+// Shielded reports whether key is protected from revocation by the admin with the given certificate.
 func (r *register) Shielded(key identity.PublicKey, by identity.Certificate) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state.shielded(key, &revoker{appointed: by.Appointed()})
 }
 
-// shielded reports whether key belongs to an admin or an admin's node that by may not revoke.
-// Without this rule, one captured admin key could revoke all other admins.
+// shielded reports whether key belongs to an admin, or an admin's node, that the given signer
+// of revocations may not revoke. That is so if either admin was appointed (added after the
+// founder), unless the key's admin has been removed. Without this rule, one captured admin key
+// could revoke all other admins.
 func (s *state) shielded(key identity.PublicKey, by *revoker) bool {
 	c := s.issuers[key.ID()].Leaf()
 	return c.Class == identity.ClassAdmin && c.Key == key && (c.Appointed() || by.appointed) && !s.removed(c)
@@ -73,9 +75,9 @@ func (s *state) severalAdmins() bool {
 	return false
 }
 
-// revokedByAdmins returns the sorted ids of the keys revoked by removals and by admins who are
-// not removed, plus extra. With includeSelf, it adds the keys that users and devices revoked
-// themselves.
+// revokedByAdmins returns the sorted ids of the keys that were revoked by admins who are not
+// removed, or by the root key's removal of an admin. It adds the ids in extra. With
+// includeSelf, it also adds the keys that users and devices revoked themselves.
 func (s *state) revokedByAdmins(includeSelf bool, extra ...identity.KeyID) []identity.KeyID {
 	ids := slices.Clone(extra)
 	for _, by := range s.revokers {

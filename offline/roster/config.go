@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// maxScopes is how many scopes one admin's pushed policies may have. It exceeds the number
-	// of security groups in a network.
+	// maxScopes is how many scopes (names of security groups) one admin's policies may have,
+	// among those pushed over the mesh. It exceeds the number of security groups in a network.
 	maxScopes = 128
 	// configSlots is how many versions with one scope and issuer can coexist. A version's hash
 	// selects its slot, and only versions in the same slot replace each other. If an issuer
 	// signs two versions under one number, then in three cases out of four both reach every
-	// node, and every node detects it.
+	// node, and every node detects the conflict.
 	configSlots = 4
-	// maxConfigs is how many versions of one issuer are kept. Each restore of
-	// the issuer's node adds slots.
+	// maxConfigs is how many versions of one issuer are kept. Each restore of the issuer's node
+	// from a backup starts a new branch of versions, with slots of its own.
 	maxConfigs = 2 * maxScopes * configSlots
 )
 

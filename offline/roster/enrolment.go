@@ -10,12 +10,13 @@ import (
 	"outrider/offline/typed"
 )
 
-// An Enrolment is a join link's ticket and the provisional certificates made with it, which
-// await an admin's decision.
+// An Enrolment is an open join link with the certificates that were made with it. The link
+// holds a ticket: a delegate key, certified by an admin, that signs the new user's and node's
+// certificates. Those are provisional until an admin replaces them with final ones.
 type Enrolment struct {
 	Subject  [identity.SubjectSize]byte // the user's id, or the ticket's if it is for nodes only
 	Name     string                     // the user's name; empty if unknown
-	Delegate identity.Certificate
+	Delegate identity.Certificate       // the ticket's certificate
 	// Users and Nodes are certified only by the delegate, and are not revoked. More than one
 	// user is a conflict.
 	Users []identity.Certificate
@@ -60,9 +61,10 @@ func (r *register) spent(d identity.Certificate) bool {
 	if d.Roles&identity.RoleUser == 0 {
 		return node
 	}
-	return user // the user's node may have been in the network already
+	return user // only the user's certificate matters, because the user's node may have been in the network already
 }
 
+// redeemedUsers returns the valid provisional user certificates that ticket d issued.
 func (r *register) redeemedUsers(d identity.Certificate) (out []identity.Certificate) {
 	for _, o := range r.state.users[identity.UserID(d.Subject)] {
 		if o.chain.Provisional() && o.cert.Issuer == d.Key.ID() && r.counts(o) && !r.state.ticketClosed(o.chain) {
@@ -73,6 +75,7 @@ func (r *register) redeemedUsers(d identity.Certificate) (out []identity.Certifi
 	return out
 }
 
+// redeemedNodes returns the valid provisional node certificates that ticket d issued.
 func (r *register) redeemedNodes(d identity.Certificate) (out []identity.Certificate) {
 	for _, list := range r.state.nodes {
 		for _, o := range list {
@@ -109,10 +112,10 @@ func (r *register) nameOf(id identity.UserID) string {
 
 // Keys lists what must be revoked to revoke a user or a node.
 type Keys struct {
-	Own []identity.PublicKey // every key that an unrevoked certificate gives it
-	// Tickets are the open join links that could certify it again. Revoking a ticket
-	// invalidates all that was made with it, so its other users and nodes must be confirmed
-	// first.
+	Own []identity.PublicKey // every key that an unrevoked certificate gives the user or node
+	// Tickets are the open join links that could certify the user or node again. Revoking a
+	// ticket invalidates all certificates that were made with it, so the ticket's other users
+	// and nodes must be confirmed first.
 	Tickets []Enrolment
 }
 

@@ -12,7 +12,7 @@ import (
 type Gone struct {
 	ID         identity.UserID
 	Name       string
-	Generation uint32 // of their last keys
+	Generation uint32 // generation number of the user's last keys
 }
 
 // Gone returns the revoked users with the given name or id.

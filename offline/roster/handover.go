@@ -8,9 +8,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Neighbours hand over network secrets inside an admitted connection. Each lists the
-// generations that it has, and sends those that the other lacks: the secret, and the voucher of
-// the admin who made it. IDENTITY.md, section 8, specifies the format.
+// Neighbours hand over network secrets inside a connection on which both have proved their
+// membership. The secret is shared by all nodes, and each replacement is a new generation. Each
+// neighbour lists the generations that it has. It then sends those that the other lacks: the
+// secret, and the voucher that the admin who made the secret signed for it. IDENTITY.md,
+// section 8, specifies the format.
 
 // maxHandover is the largest handover message, in bytes.
 const maxHandover = 8 << 10
@@ -19,8 +21,8 @@ const (
 	// maxLeap is how far a generation may exceed the newest known one. Without a limit, one
 	// voucher could use up all generation numbers.
 	maxLeap = 4096
-	// unheardSecrets is how many generations a removed admin may have made without the
-	// knowledge of the admin who removed them.
+	// unheardSecrets is how many generations a removed admin may have made that were unknown
+	// when the removal was signed.
 	unheardSecrets = 4
 )
 
@@ -64,15 +66,16 @@ func (r *Roster) AddGeneration(g Generation) {
 }
 
 // GiveSecrets answers a neighbour's HeldSecrets message with the generations that the neighbour
-// lacks. The caller must have checked that the neighbour is admitted now. A generation that
-// follows a revocation is withheld until this node has that revocation, because until then the
-// neighbour might be the revoked node.
+// lacks. The caller must have checked that the neighbour is currently a member of the network.
+// A generation that follows a revocation is withheld until this node has that revocation,
+// because until then the neighbour might be the revoked node.
 func (r *Roster) GiveSecrets(held []byte) ([]byte, error) {
 	return r.GiveSecretsTo(identity.NodeID{}, held)
 }
 
-// GiveSecretsTo is like GiveSecrets, but never withholds a generation that came from peer. A
-// restore may have cost peer both the secret and the only copy of its revocation.
+// GiveSecretsTo is like GiveSecrets, but never withholds a generation that came from peer.
+// After a restore from backup, peer may have lost both that secret and the only copy of the
+// revocation that preceded it.
 func (r *Roster) GiveSecretsTo(peer identity.NodeID, held []byte) ([]byte, error) {
 	theirs, err := parseHeld(held)
 	if err != nil {
@@ -89,19 +92,19 @@ func (r *Roster) GiveSecretsTo(peer identity.NodeID, held []byte) ([]byte, error
 	return mustMarshal(list), nil
 }
 
-// passable returns the generations in all that may be handed over to the peer to. A withheld
-// generation also blocks later ones, because their makers may have relied on its revocation.
+// passable returns those candidates that may be handed over to peer. A withheld generation also
+// blocks later ones, because the admins who made those may have relied on the same revocation.
 // The caller holds the lock.
-func (r *Roster) passable(all []Generation, to identity.NodeID) (out []Generation) {
-	for _, g := range all {
+func (r *Roster) passable(candidates []Generation, peer identity.NodeID) (out []Generation) {
+	for _, g := range candidates {
 		if v, err := identity.ParseVoucher(g.Voucher); err == nil && r.mayPassOn(v) {
 			out = append(out, g)
 			continue
 		}
 		out = slices.DeleteFunc(out, func(later Generation) bool {
-			return later.Secret.Generation > g.Secret.Generation && !later.cameFrom(to)
+			return later.Secret.Generation > g.Secret.Generation && !later.cameFrom(peer)
 		})
-		if g.cameFrom(to) {
+		if g.cameFrom(peer) {
 			out = append(out, g)
 		}
 	}
@@ -184,10 +187,11 @@ func (r *Roster) checkGiven(w givenWire) (g Generation, err error) {
 	return g, r.checkNew(g)
 }
 
-// checkRemovedSigner returns ErrSuperseded for a removed admin's secret that goes beyond what
-// the admin may have made in good faith. Good-faith secrets must be accepted, because many
-// objects are encrypted under them. accepted holds the generations already taken from the same
-// message.
+// checkRemovedSigner returns ErrSuperseded for a removed admin's secret, unless the admin may
+// have made it in good faith: it is at most unheardSecrets generations past the removal, and is
+// that admin's only secret with its number. Good-faith secrets must be accepted, because many
+// objects are encrypted under them. The slice accepted holds the generations already taken from
+// the same message.
 func (r *Roster) checkRemovedSigner(g Generation, accepted []Generation) error {
 	admin, err := identity.ParseCertificate(g.Admin)
 	if err != nil {
@@ -245,9 +249,9 @@ func mustMarshal(v any) []byte {
 	return b
 }
 
-// Barred counts the events that may have ended a node's admission: revocations, and join links
-// that an admin has closed. While the count is unchanged, AdmitNode refuses a node that it
-// accepted before only because of expiry.
+// Barred counts the events that may have ended a node's membership: revocations, and join links
+// that an admin has closed. While the count is unchanged, expiry is the only reason for
+// AdmitNode to refuse a node that it accepted earlier.
 func (r *register) Barred() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -6,8 +6,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// NodesOf returns the sorted ids of the nodes that were issued for a user. A user with one
-// device on each of them can be reached there.
+// NodesOf returns the sorted ids of the nodes whose certificates were issued for a user. If the
+// user has one device on each of those nodes, the user can be reached there.
 func (r *register) NodesOf(user identity.UserID) (out []identity.NodeID) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -1,7 +1,8 @@
 package roster
 
-// Keeps reports whether every node should keep holding an encrypted object: it is part of the
-// roster's current state, and does not become useless with time.
+// Keeps reports whether every node should keep holding an encrypted control object, such as a
+// certificate or revocation. That is so if the object is part of the roster's current state,
+// and does not become useless with time.
 func (r *Roster) Keeps(payload []byte) bool {
 	o, err := r.read(payload)
 	if r.annexed(err) {

@@ -15,7 +15,8 @@ func (r *register) Understands(user identity.UserID, kind uint64) bool {
 	return len(devices) > 0
 }
 
-// kindsOf returns the content kinds that a device announced with its newest prekey.
+// kindsOf returns the content kinds that a device announced with its newest prekey (a published
+// key for encrypting to the device).
 func (s *state) kindsOf(id identity.DeviceID) identity.Kinds {
 	if o := s.prekeys[id]; o != nil {
 		return o.kinds

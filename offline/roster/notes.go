@@ -6,11 +6,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// maxParents is how many certificates, or notes, travel with an object.
+// maxParents is how many parent certificates, or notes, can travel with a control object.
 const maxParents = 3
 
-// readNotes reads the signed notes that accompany an object. They travel in the list of parent
-// certificates, where earlier releases ignore them.
+// readNotes reads the signed notes that accompany a control object. A prekey's note lists the
+// content kinds that its device understands. A revocation's note names a key that is not
+// revoked despite having a revoked id. Notes travel in the list of parent certificates, where
+// earlier releases ignore them.
 func (r *Roster) readNotes(o *object, signer identity.PublicKey) {
 	switch o.Kind {
 	case KindPrekey, KindLastResort:

@@ -12,8 +12,9 @@ import (
 )
 
 // Only the root key removes an admin. A date cannot distinguish what the admin signed earlier
-// from what a thief signs later, so a removal lists what stays valid. Both are in one object,
-// so that no node ever has the admin removed and the honest members invalid.
+// from what a thief signs later, so a removal lists what stays valid. The removal and that list
+// are one object. Otherwise a node could learn of the removal first, and treat the admin's
+// honest members as invalid.
 
 // A mark identifies a signed item by the first 16 bytes of its SHA-256.
 type mark [16]byte
@@ -82,11 +83,11 @@ func (o *object) parseRemoval() (err error) {
 // A dismissal is the combined effect of all removals of one admin.
 type dismissal struct {
 	admin      identity.Certificate
-	generation uint32
+	generation uint32 // the highest secret generation that the removals name
 }
 
-// putRemoval applies a removal. Its revocations count as the root key's, which is stored under
-// the zero key in s.revokers.
+// putRemoval applies a removal. Its revocations count as the root key's. In s.revokers, the
+// zero key stands for the root key.
 func (s *state) putRemoval(v *removal) {
 	s.dismissed[v.admin.Key] = dismissal{v.admin, max(v.generation, s.dismissed[v.admin.Key].generation)}
 	for _, m := range v.kept {
@@ -122,14 +123,15 @@ func (s *state) removed(c identity.Certificate) bool {
 	return false
 }
 
-// silenced reports whether a revoker is a removed admin, whose revocations no longer count: a
-// thief could revoke everybody. The removal repeats the revocations that are to stay.
+// silenced reports whether a signer of revocations is a removed admin. Such an admin's
+// revocations no longer count, because a thief with the key could revoke everybody. The removal
+// repeats the revocations that are to stay.
 func (s *state) silenced(by *revoker) bool {
 	_, gone := s.dismissed[by.signer]
 	return gone
 }
 
-// disowned reports whether a removed admin issued a certificate that no removal keeps.
+// disowned reports whether c was issued by a removed admin and no removal keeps it valid.
 func (s *state) disowned(c identity.Certificate) bool {
 	return len(s.dismissed) > 0 && s.removed(s.issuers[c.Issuer].Leaf()) && !s.kept[markOf(c)]
 }
@@ -137,7 +139,8 @@ func (s *state) disowned(c identity.Certificate) bool {
 // void reports whether a chain depends on a disowned certificate.
 func (s *state) void(c identity.Chain) bool { return len(c) > 1 && s.disowned(c[len(c)-2]) }
 
-// lost reports whether o's chain, or the origin of its renewal, depends on a disowned certificate.
+// lost reports whether o's chain depends on a disowned certificate, or o is a renewal whose
+// origin (the certificates that first admitted its holder) does.
 func (s *state) lost(o *object) bool {
 	return s.void(o.chain) || len(o.proof) > 0 && s.disowned(o.proof[len(o.proof)-1])
 }
@@ -162,10 +165,10 @@ func (s *state) proofRevoked(o *object) bool {
 // and no removal keeps it.
 func (r *register) ConfigFallen(c identity.SignedConfig) bool {
 	sum := sha256.Sum256(append([]byte{byte(KindConfig)}, c.Raw()...))
-	_, out := r.AdminChain(c.Issuer)
+	_, revoked := r.AdminChain(c.Issuer)
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return out && !r.state.kept[mark(sum[:])]
+	return revoked && !r.state.kept[mark(sum[:])]
 }
 
 // An Estate is everything that an admin and that admin's nodes have signed, as far as this node
@@ -223,7 +226,8 @@ func (r *register) Estate(admin identity.Certificate) Estate {
 	return e
 }
 
-// revokedItems lists the keys that an admin has revoked, except those shielded from that admin.
+// revokedItems lists the keys that an admin has revoked, except other admins' keys that this
+// admin has no right to revoke.
 func (s *state) revokedItems(admin identity.Certificate) (out []Item) {
 	by := s.revokers[admin.Key]
 	if by == nil || s.silenced(by) {
@@ -250,7 +254,8 @@ func (s *state) revokedItems(admin identity.Certificate) (out []Item) {
 }
 
 // Remove returns the objects that remove the estate's admin, keep the estate's items valid, and
-// revoke the keys in revoke. More than one object is needed only beyond about 4,000 items.
+// revoke the keys given as further arguments. More than one object is needed only beyond about
+// 4,000 items.
 func (r *Roster) Remove(root identity.RootKey, e Estate, at time.Time, revoke ...identity.PublicKey) (out []Object, err error) {
 	var ids []identity.KeyID
 	var kept []byte

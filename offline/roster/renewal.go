@@ -10,8 +10,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The lifetimes of the certificates that an admin issues. Expiry is the only revocation that a
-// partition cannot delay, so no certificate lasts for ever.
+// The lifetimes of the certificates that an admin issues. A network partition can delay a
+// revocation but not an expiry, so no certificate lasts for ever.
 const (
 	UserLease = 365 * 24 * time.Hour
 	NodeLease = 2 * 365 * 24 * time.Hour
@@ -35,9 +35,9 @@ var ErrUnproven = errors.New("a renewal without what it renews")
 
 // The renewal key (identity.Certificate.Renews) is stored unencrypted on an admin's node. So
 // its certificates are valid only for a holder whom a full admin or a used join link admitted
-// before, with the same key, subject, generation and roles. A renewal carries the certificates
-// that prove this, its origin, in the place where other objects carry their issuers. Releases
-// without renewals skip them.
+// before, with the same key, subject, generation and roles. The certificates that prove this
+// are the renewal's "origin". A renewal carries its origin where other objects carry their
+// issuers' certificates. Releases that do not know renewals skip them.
 
 // Renewal returns the object that publishes certificate c. If the renewal key issued c, the
 // object also carries origin.
@@ -50,7 +50,8 @@ func Renewal(c, issuer identity.Certificate, origin identity.Chain) Object {
 }
 
 // origin returns the certificates that show who admitted o's holder: the one that an admin
-// issued, or a provisional one together with its ticket.
+// issued, or a provisional one together with its ticket, the certificate of the join link that
+// issued it.
 func (o *object) origin() identity.Chain {
 	switch {
 	case len(o.proof) > 0:
@@ -61,8 +62,8 @@ func (o *object) origin() identity.Chain {
 	return o.chain[:1]
 }
 
-// prove checks the renewals in an authenticated chain. If o itself is a renewal, it returns o's
-// verified origin.
+// prove checks any renewal in an authenticated chain. If o itself is a renewal, prove returns
+// o's verified origin.
 func (r *Roster) prove(o *object, chain identity.Chain) (proof identity.Chain, err error) {
 	at := len(chain) - 2
 	if at < 0 || !chain[at+1].Renews() {
@@ -117,8 +118,9 @@ func (r *Roster) proofOf(c identity.Certificate, carried []identity.Chain) (proo
 }
 
 // inTime checks the dates of a chain. A certificate that a node publishes automatically to
-// extend an admission counts as begun even if its start is in the future. A fast clock may have
-// made it replace its predecessor early, and it admits nobody new.
+// extend an admission is accepted even if its start is in the future. A node with a fast clock
+// may have published it early and thereby replaced its predecessor, and such a certificate
+// admits nobody new.
 func (r *register) inTime(chain identity.Chain) error {
 	for i, c := range chain {
 		extends := c.Class == identity.ClassAdmin && c.Generation >= SignedAhead || chain[i+1:].Leaf().Renews()
@@ -142,7 +144,7 @@ type Place struct {
 	Conflict    bool                 // the link was used more than once, so an admin must decide
 	Guest       bool                 // its end date is fixed
 	By          identity.KeyID       // the key that issued Cert
-	Inherited   bool                 // see Inherit: other nodes may refuse it until a full admin certifies it
+	Inherited   bool                 // an invite-only admin issued the key under an older release (see Inherit); other nodes may refuse it until a full admin certifies it
 }
 
 // Places lists all members, nodes before users, each sorted by certificate. The order matters:
@@ -220,7 +222,7 @@ func (s *state) stands(o *object) bool {
 	return !s.chainRevoked(o.chain) && !s.proofRevoked(o) && !s.ticketClosed(o.chain) && !s.usurps(o)
 }
 
-// pick returns the winning object among those that satisfy pass, or nil.
+// pick returns the winning object among those for which the given function is true, or nil.
 func (s *state) pick(list []*object, pass func(*object) bool) (best *object) {
 	for _, o := range list {
 		if pass(o) && (best == nil || o.wins(best)) {
@@ -230,11 +232,11 @@ func (s *state) pick(list []*object, pass func(*object) bool) (best *object) {
 	return best
 }
 
-// Latest returns the latest start date of any certificate or prekey. A renewing node uses it to
-// check its clock, which may be wrong if it is far ahead of this date; Latest moves no clock.
-// It leaves out what the node self and its users here have signed, because they use the clock
-// in question.
-func (r *register) Latest(self identity.KeyID, here []identity.UserID) (t time.Time) {
+// Latest returns the latest start date of any certificate or prekey. A renewing node uses that
+// date to check its own clock, which may be wrong if it is far ahead. Latest moves no clock. It
+// leaves out what the local node and its users have signed, because their dates come from the
+// clock in question.
+func (r *register) Latest(localNode identity.KeyID, localUsers []identity.UserID) (t time.Time) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, o := range r.state.objects {
@@ -242,7 +244,7 @@ func (r *register) Latest(self identity.KeyID, here []identity.UserID) (t time.T
 		if o.Kind == KindPrekey {
 			at = o.prekey.NotBefore
 		}
-		if o.Kind != KindAdmin && o.signer != self && !slices.Contains(here, o.holder) && at.After(t) {
+		if o.Kind != KindAdmin && o.signer != localNode && !slices.Contains(localUsers, o.holder) && at.After(t) {
 			t = at
 		}
 	}

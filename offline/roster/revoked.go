@@ -11,18 +11,21 @@ import (
 // key with the same id as another. So a user's or device's own revocation applies only to the
 // very key that signed it. An admin who revokes one of two keys with the same id adds a note
 // that spares the other.
+//
+// A signer publishes its revocations as numbered sets. Each set must repeat all keys of the
+// previous one.
 
 // A revoker is one signer of revocations, with everything that it has ever revoked.
 type revoker struct {
 	signer    identity.PublicKey
-	admin     bool // if false, it can revoke only itself
-	appointed bool // it cannot revoke admins
-	number    uint64
-	at        uint32
-	keys      map[identity.KeyID]bool
+	admin     bool                        // if false, it can revoke only itself
+	appointed bool                        // an admin added after the founder, who cannot revoke admins
+	number    uint64                      // highest number of its sets
+	at        uint32                      // latest time of its sets, in minutes since 1970
+	keys      map[identity.KeyID]bool     // ids of the revoked keys
 	spared    map[identity.PublicKey]bool // keys that are not revoked, although their ids are in keys
-	conflicts int
-	sums      map[[32]byte]bool // hashes of its revocation objects; true for those in conflict
+	conflicts int                         // count of its sets that contradict the others
+	sums      map[[32]byte]bool           // hashes of its revocation objects; true for those in conflict
 }
 
 func (by *revoker) has(sum [32]byte) bool {
@@ -37,11 +40,11 @@ func (s *state) know(key identity.PublicKey) {
 	}
 }
 
-// namesakes returns the known keys that have one of the ids, but for which meant is false.
-func (s *state) namesakes(ids []identity.KeyID, meant func(identity.PublicKey) bool) (out []identity.PublicKey) {
+// namesakes returns the known keys that have one of the ids, except those for which isTarget is true.
+func (s *state) namesakes(ids []identity.KeyID, isTarget func(identity.PublicKey) bool) (out []identity.PublicKey) {
 	for _, id := range ids {
 		for _, key := range s.keys[id] {
-			if !meant(key) {
+			if !isTarget(key) {
 				out = append(out, key)
 			}
 		}
@@ -63,12 +66,14 @@ func (s *state) keyRevoked(key identity.PublicKey) bool {
 	return false
 }
 
+// means reports whether this signer's revocations name key, do not spare it, and come from an
+// admin or from key itself.
 func (by *revoker) means(key identity.PublicKey) bool {
 	return by.keys[key.ID()] && !by.spared[key] && (by.admin || by.signer == key)
 }
 
-// chainRevoked reports whether any key of a chain is revoked, or its admin is removed
-// and the removal does not keep what that admin issued.
+// chainRevoked reports whether any key of a chain is revoked. It is also true if the chain's
+// admin is removed and the removal does not keep the certificate that this admin issued.
 func (s *state) chainRevoked(c identity.Chain) bool {
 	if last := len(c) - 1; last >= 0 && s.removed(c[last]) {
 		if last == 0 || !s.kept[markOf(c[last-1])] {
@@ -113,7 +118,7 @@ func (s *state) inConflict(o *object) bool {
 // unrevoked, not even by the admin's own newer set that leaves a key out.
 func (s *state) putRevocation(o *object) bool {
 	v, signer := o.revoked, o.chain.Leaf()
-	at, by := s.standingOf(o), s.revokers[signer.Key]
+	relation, by := s.standingOf(o), s.revokers[signer.Key]
 	if by == nil {
 		by = &revoker{
 			signer: signer.Key, admin: signer.Class == identity.ClassAdmin, appointed: signer.Appointed(),
@@ -125,8 +130,8 @@ func (s *state) putRevocation(o *object) bool {
 		return by.number == v.number && by.conflicts == 0 && by.spareMore(o.spared)
 	}
 	before := by.spared
-	by.spare(o, at)
-	switch at {
+	by.spare(o, relation)
+	switch relation {
 	case continues:
 		by.number = v.number
 		if by.conflicts == 0 {
@@ -136,7 +141,7 @@ func (s *state) putRevocation(o *object) bool {
 		by.conflicts++
 		by.number = max(by.number, v.number)
 	}
-	by.sums[o.sum] = at == conflicts
+	by.sums[o.sum] = relation == conflicts
 	by.at = max(by.at, v.at)
 	s.barred++
 	news := !maps.Equal(before, by.spared)
@@ -147,8 +152,9 @@ func (s *state) putRevocation(o *object) bool {
 	return news
 }
 
-// spareMore adds the notes of a set that first arrived without them: any node that carries a
-// set can encrypt it again and leave them out. It reports whether any note is new.
+// spareMore adds spared keys from the notes of a set that first arrived without its notes. That
+// can happen because any node that carries a set can encrypt it again and leave the notes out.
+// spareMore reports whether any key is new.
 func (by *revoker) spareMore(keys map[identity.PublicKey]bool) (news bool) {
 	all := maps.Clone(keys)
 	for key := range keys {
@@ -161,13 +167,14 @@ func (by *revoker) spareMore(keys map[identity.PublicKey]bool) (news bool) {
 	return news
 }
 
-// spare updates the spared keys from the set o. A signer's next set replaces them. Among
-// conflicting sets, a key stays spared only if every set that lists its id spares it.
-func (by *revoker) spare(o *object, at standing) {
-	if at == continues {
+// spare updates the spared keys from the set o. A set that continues its signer's series
+// replaces them. Among conflicting sets, a key stays spared only if every set that lists its id
+// spares it.
+func (by *revoker) spare(o *object, relation standing) {
+	if relation == continues {
 		by.spared = o.spared
 	}
-	if at != conflicts {
+	if relation != conflicts {
 		return
 	}
 	both := map[identity.PublicKey]bool{}

@@ -11,8 +11,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// generations holds the known network secrets. Partitioned admins may each make one with the
-// same number. All are kept, because otherwise the objects encrypted under them would be lost.
+// generations holds the known network secrets, the keys under which control objects are
+// encrypted. Each replacement of the secret is a generation with a higher number. Admins in
+// separate parts of the network may each make a secret with the same number. All are kept,
+// because otherwise the objects encrypted under them would be lost.
 type generations struct {
 	network identity.NetworkID
 
@@ -21,7 +23,8 @@ type generations struct {
 }
 
 // Compare orders generations so that the one to encrypt under comes first: by highest number,
-// then those with a voucher, then by smallest hash.
+// then those with a voucher (the signature of the admin who made the secret), then by smallest
+// hash.
 func (g Generation) Compare(other Generation) int {
 	a, b := g.Secret.Hash(), other.Secret.Hash()
 	return cmp.Or(
@@ -108,7 +111,7 @@ func (g *generations) open(payload []byte) (plain []byte, generation uint32, err
 			return plain, generation, nil
 		}
 	}
-	if err != nil && generation == 1 { // a partitioned admin may have made another secret of any later number
+	if err != nil && generation == 1 { // only generation 1 is unique: a partitioned admin may have made another secret with any later number
 		return nil, generation, fmt.Errorf("%v: %w", err, ErrForged)
 	}
 	return nil, generation, fmt.Errorf("its network secret of generation %d is not known: %w", generation, ErrLater)
@@ -119,7 +122,8 @@ func aad(network identity.NetworkID, generation []byte) []byte {
 }
 
 // Behind returns how many generations of the network secret are newer than the one that
-// encrypts payload. At maxSecrets, no node can decrypt it any more.
+// encrypts payload. Once that count reaches maxSecrets, no node can decrypt the payload any
+// more.
 func (g *generations) Behind(payload []byte) int {
 	if len(payload) < 4 {
 		return 0
@@ -143,7 +147,8 @@ func (g *generations) Reseal(payload []byte) ([]byte, error) {
 	return append(head, identity.Seal(s.ControlKey(), plain, aad(g.network, head))...), nil
 }
 
-// HeldSecrets returns the first message of a handover, which lists this node's generations.
+// HeldSecrets returns the first message of a handover, the exchange of secrets between
+// neighbours. The message lists this node's generations.
 func (g *generations) HeldSecrets() []byte {
 	list := []heldWire{}
 	for _, n := range inWireOrder(g.all()) {
@@ -157,8 +162,8 @@ func (g *generations) HeldSecrets() []byte {
 	return mustMarshal(list)
 }
 
-// inWireOrder reverses the order of secrets that share a number. Release 1 keeps only the last
-// one that it reads of each number, which must be the best.
+// inWireOrder reverses the order of secrets that share a number. Of each number, release 1
+// keeps only the last secret that it reads, so the preferred secret must come last.
 func inWireOrder(held []Generation) []Generation {
 	out := slices.Clone(held)
 	slices.Reverse(out)

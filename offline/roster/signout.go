@@ -17,8 +17,8 @@ type signOutWire struct {
 	Signer []byte
 }
 
-// SignOut returns an admin's next order to end a user's sessions. Its number is the time, so
-// that a node restored from a backup does not repeat a number.
+// SignOut returns an admin's next order to end a user's sessions. The order's number is at
+// least the Unix time, so that a node restored from a backup does not repeat a number.
 func (r *Roster) SignOut(user identity.UserID, admin identity.PrivateKey, now time.Time) (Object, error) {
 	id := admin.Public().ID()
 	o := object{Kind: KindSignOut, subject: append(user[:], id[:]...), number: uint64(max(1, now.Unix()))}
@@ -53,6 +53,7 @@ func (o *object) parseSignOut() error {
 	return nil
 }
 
+// signOutBy reports whether key signed the order o.
 func (o *object) signOutBy(network identity.NetworkID, key identity.PublicKey) bool {
 	signed, sig, err := splitBody(o.body)
 	return err == nil && verifyBody(network, identity.DomainSignOut, signed, sig, key)

@@ -8,13 +8,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Partitioned admins who each revoke somebody each make a new secret, and each secret reaches
-// the node that the other admin revoked. A voucher has no room to list the revocations that its
-// signer knew. So the secret itself commits to them: its last bytes are a MAC of the revoked
-// ids, keyed with its first freshBytes.
+// Each revocation is followed by a new network secret, which the revoked node does not get. But
+// if two admins in separate parts of the network each revoke a node, each new secret reaches
+// the node that the other admin revoked. To detect that, a node must know which revocations the
+// secret's maker knew. The admin's voucher for the secret has no room to list them. So the
+// secret itself commits to them: its last bytes are a MAC of the revoked ids, keyed with its
+// first freshBytes bytes.
 
 const freshBytes = 28
 
+// stamp returns the MAC of the revoked ids that belongs in the last bytes of s.
 func stamp(s identity.NetworkSecret, revoked []identity.KeyID) []byte {
 	var key [32]byte
 	copy(key[:], s.Secret[:freshBytes])
@@ -22,17 +25,18 @@ func stamp(s identity.NetworkSecret, revoked []identity.KeyID) []byte {
 	return sum[:len(key)-freshBytes]
 }
 
-// NextSecret makes a secret whose generation exceeds after and every generation seen. It
-// commits to all revocations known here, and to the revocation with if that has a body.
-func (r *Roster) NextSecret(after uint32, with Object) (identity.NetworkSecret, error) {
-	after = max(after, r.newestSecret().Secret.Generation, r.outrun.Load())
-	if after == math.MaxUint32 {
+// NextSecret makes a secret whose generation exceeds lastGeneration and every generation seen.
+// The secret commits to all revocations known here, and also to newRevocation if that object
+// has a body.
+func (r *Roster) NextSecret(lastGeneration uint32, newRevocation Object) (identity.NetworkSecret, error) {
+	lastGeneration = max(lastGeneration, r.newestSecret().Secret.Generation, r.outrun.Load())
+	if lastGeneration == math.MaxUint32 {
 		return identity.NetworkSecret{}, fmt.Errorf("roster: no generation of the network secret is left: %w", identity.ErrMalformed)
 	}
-	s, err := identity.NewNetworkSecret(after + 1)
+	s, err := identity.NewNetworkSecret(lastGeneration + 1)
 	var v revocation
-	if err == nil && with.Body != nil {
-		v, err = parseRevocation(with.Body)
+	if err == nil && newRevocation.Body != nil {
+		v, err = parseRevocation(newRevocation.Body)
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -51,7 +55,7 @@ func (r *Roster) SecretStale() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if !r.state.severalAdmins() || len(r.passable(all, identity.NodeID{})) < len(all) {
-		return false // its maker may know more revocations than this node
+		return false // there is only one admin, or the secret's maker may know more revocations than this node
 	}
 	if admin, err := identity.ParseCertificate(all[0].Admin); err == nil && r.state.removed(admin) || r.outrun.Load() >= newest.Generation {
 		return true

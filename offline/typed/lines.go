@@ -42,8 +42,8 @@ type Line struct {
 func (l Line) Text() (string, error) { return l.text, l.err }
 
 // Next returns the next line, or io.EOF after the last. It returns ErrLong if the line has more
-// than most bytes in UTF-8.
-func (l *Lines) Next(most int) (Line, error) {
+// than maxBytes bytes in UTF-8.
+func (l *Lines) Next(maxBytes int) (Line, error) {
 	if !l.started {
 		head, _ := l.r.Peek(4) // fewer bytes are a short file
 		f, mark := detectEncoding(head)
@@ -54,7 +54,7 @@ func (l *Lines) Next(most int) (Line, error) {
 			return Line{}, err
 		}
 	}
-	body, err := l.readRawLine(3 * most) // UTF-16 needs up to twice the bytes of UTF-8, plus the line ending
+	body, err := l.readRawLine(3 * maxBytes) // UTF-16 needs up to twice the bytes of UTF-8, plus the line ending
 	if err != nil {
 		return Line{}, err
 	}
@@ -66,7 +66,7 @@ func (l *Lines) Next(most int) (Line, error) {
 	}
 	out.text, out.err = decode(body, l.encoding, l.line)
 	out.text = trimEnd(out.text)
-	if len(out.text) > most || out.err != nil && len(body) > most {
+	if len(out.text) > maxBytes || out.err != nil && len(body) > maxBytes {
 		return Line{}, ErrLong
 	}
 	return out, nil

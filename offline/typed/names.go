@@ -45,17 +45,17 @@ func Invisible(r rune) bool {
 	return unicode.Is(unicode.Cf, r) || unicode.Is(unicode.Variation_Selector, r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r)
 }
 
-// Named returns the elements of list whose name matches typed according to SameName. If exactly
-// one of them is spelled as typed, including case, only that one is returned.
-func Named[T any](list []T, name func(T) string, typed string) []T {
+// Named returns the elements of list whose name matches input according to SameName. If exactly
+// one of them is spelled like input, including case, only that one is returned.
+func Named[T any](list []T, name func(T) string, input string) []T {
 	var same, exact []T
 	for _, one := range list {
 		n := name(one)
-		if n == "" || !SameName(n, typed) {
+		if n == "" || !SameName(n, input) {
 			continue
 		}
 		same = append(same, one)
-		if Name(n) == Name(typed) {
+		if Name(n) == Name(input) {
 			exact = append(exact, one)
 		}
 	}

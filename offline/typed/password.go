@@ -40,8 +40,8 @@ func (l Line) NewPassword() ([]byte, error) {
 }
 
 // OldPassword returns the candidates to try when the line is an existing password. The
-// normalised text comes first. The raw bytes come last, because version 0.1.0 used those,
-// including a byte-order mark.
+// normalised text comes first. The raw bytes come last: version 0.1.0 used those as the
+// password, including any byte-order mark.
 func (l Line) OldPassword() (forms [][]byte) {
 	add := func(p []byte) {
 		for _, f := range forms {

@@ -61,17 +61,17 @@ func Text(raw []byte) (string, error) {
 	return decode(raw[mark:], f, 1)
 }
 
-// decode converts raw, which has no byte-order mark, to a string. line is the number of raw's
-// first line, for errors.
-func decode(raw []byte, f textEncoding, line int) (string, error) {
+// decode converts raw, which has no byte-order mark, to a string. lineNumber is the number of
+// the first line in raw, for error messages.
+func decode(raw []byte, f textEncoding, lineNumber int) (string, error) {
 	if f == inUTF8 {
 		if at := firstInvalidUTF8(raw); at >= 0 {
-			return "", &EncodingError{Line: line + bytes.Count(raw[:at], []byte("\n")), Byte: raw[at]}
+			return "", &EncodingError{Line: lineNumber + bytes.Count(raw[:at], []byte("\n")), Byte: raw[at]}
 		}
 		return string(raw), nil
 	}
 	if len(raw)%2 != 0 {
-		return "", &EncodingError{Line: line + bytes.Count(raw, []byte("\n")), Byte: raw[len(raw)-1]}
+		return "", &EncodingError{Line: lineNumber + bytes.Count(raw, []byte("\n")), Byte: raw[len(raw)-1]}
 	}
 	units := make([]uint16, len(raw)/2)
 	for i := range units {
@@ -81,10 +81,10 @@ func decode(raw []byte, f textEncoding, line int) (string, error) {
 	if at := slices.Index(runes, utf8.RuneError); at >= 0 && !slices.Contains(units, utf8.RuneError) {
 		for _, r := range runes[:at] {
 			if r == '\n' {
-				line++
+				lineNumber++
 			}
 		}
-		return "", &EncodingError{Line: line, Byte: 0xd8} // an unpaired surrogate
+		return "", &EncodingError{Line: lineNumber, Byte: 0xd8} // an unpaired surrogate
 	}
 	return string(runes), nil
 }

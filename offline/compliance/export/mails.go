@@ -21,15 +21,16 @@ import (
 )
 
 // Mails returns a Writer that exports each record as an email file (RFC 5322) in dir, with the
-// record's attachment from the archive from. The recipients are the users who could see the
-// record.
-func Mails(dir *os.Root, from compliance.Options, cast *inquiry.Cast) Writer {
-	return &mails{dir: dir, from: from, cast: cast}
+// record's attachment, which is read from archive. The recipients are the users who could see
+// the record, according to cast, the archive's membership history.
+func Mails(dir *os.Root, archive compliance.Options, cast *inquiry.Cast) Writer {
+	return &mails{dir: dir, from: archive, cast: cast}
 }
 
+// mails is the Writer that Mails returns.
 type mails struct {
 	dir  *os.Root
-	from compliance.Options
+	from compliance.Options // the archive
 	cast *inquiry.Cast
 	n    int // emails written
 }
@@ -64,8 +65,8 @@ func (m *mails) Add(_ []byte, r *compliance.Record) error {
 
 func (m *mails) Close() error { return nil }
 
-// create creates a file and fills it with write. write may ignore write errors, because
-// bufio.Writer returns the first one from Flush.
+// create creates a file and calls write to fill it. That function may ignore write errors,
+// because bufio.Writer returns the first one from Flush.
 func create(dir *os.Root, name string, write func(*bufio.Writer) error) error {
 	f, err := dir.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -22,26 +22,28 @@ import (
 )
 
 // Pages returns a Writer that exports static HTML to dir: index.html, each conversation in time
-// order, and the attachments. The pages have no scripts and load nothing from the network. note
-// is shown on the index page, to describe the query and the archive's signature.
+// order, and the attachments, which are read from archive. cast is the archive's membership
+// history. The pages have no scripts and load nothing from the network. The lines in note are
+// shown on the index page, to describe the query and the archive's signature.
 //
 // Records are spooled to a temporary file until Close. Only their offsets, ids and readers stay
 // in memory.
-func Pages(dir *os.Root, from compliance.Options, cast *inquiry.Cast, note []string) (Writer, error) {
+func Pages(dir *os.Root, archive compliance.Options, cast *inquiry.Cast, note []string) (Writer, error) {
 	spool, err := dir.OpenFile(".records", os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	p := &pages{dir: dir, from: from, cast: cast, note: note, spool: spool, conversations: map[string]*conversation{}, messages: map[string]*messageState{}}
+	p := &pages{dir: dir, from: archive, cast: cast, note: note, spool: spool, conversations: map[string]*conversation{}, messages: map[string]*messageState{}}
 	return p, errors.Join(dir.Remove(".records"), dir.Mkdir("files", 0o700))
 }
 
+// pages is the Writer that Pages returns.
 type pages struct {
 	dir           *os.Root
-	from          compliance.Options
+	from          compliance.Options // the archive
 	cast          *inquiry.Cast
 	note          []string
-	spool         *os.File
+	spool         *os.File                 // temporary file of the added records
 	size          int64                    // bytes in spool
 	conversations map[string]*conversation // by vgroupid
 	messages      map[string]*messageState // by message_id
@@ -60,12 +62,11 @@ type spooledRecord struct {
 	length     int
 }
 
-// A messageState says what later happened to an exported message. quoted means that another
-// record refers to it; link and quote are then set when it is written, for that record to show.
+// A messageState says what later happened to an exported message.
 type messageState struct {
-	edited, recalled, quoted bool
-	readers                  []string
-	link, quote              string
+	edited, recalled, quoted bool     // quoted: another record refers to the message
+	readers                  []string // senders of read receipts
+	link, quote              string   // URL and excerpt for the referring record to show; set when a quoted message is written
 }
 
 // perPage is the number of records on a page, few enough for a browser to open quickly.
@@ -87,7 +88,7 @@ func (p *pages) Add(line []byte, r *compliance.Record) error {
 	return err
 }
 
-// noteReference notes the effect of r on the exported message that it refers to, even if r
+// noteReference notes the effect of r on the exported message to which r refers, even if r
 // itself is not exported.
 func (p *pages) noteReference(_ []byte, r *compliance.Record) error {
 	f := p.messages[r.About()]
@@ -180,6 +181,8 @@ func (p *pages) write(name, title string, body func(io.Writer) error) error {
 	})
 }
 
+// page writes one page of conversation t, whose position in the index is number. Both numbers
+// count from 0.
 func (p *pages) page(t *conversation, number, page int) error {
 	name := pageName(number, page)
 	links := func(w io.Writer) {

@@ -25,7 +25,8 @@ func (l lines) Add(line []byte, _ *compliance.Record) error {
 
 func (l lines) Close() error { return l.w.Flush() }
 
-// Table returns a Writer that exports CSV (RFC 4180), one row for each record.
+// Table returns a Writer that exports CSV (RFC 4180), one row for each record. cast, the
+// archive's membership history, supplies room titles and the users who could see each record.
 func Table(w io.Writer, cast *inquiry.Cast) (Writer, error) {
 	t := table{lines{bufio.NewWriter(w)}, cast}
 	_, err := t.w.WriteString("record,time (UTC),type,sender,receiver,text,file,latitude,longitude,about,message id,conversation,room,could see\n")
@@ -38,7 +39,8 @@ type table struct {
 }
 
 // row writes a row with every cell quoted. Spreadsheets guess the separator from the character
-// after the first closing quote, so with minimal quoting a message's text could choose it.
+// after the first closing quote. If only some cells were quoted, a message's text could
+// determine that guess.
 func (t table) row(cells ...string) error {
 	for i, c := range cells {
 		cells[i] = `"` + strings.ReplaceAll(c, `"`, `""`) + `"`

@@ -92,6 +92,7 @@ func position(r *compliance.Record) (lat, lon string) {
 	return "", ""
 }
 
+// names returns the names of the users who could see a record, separated by commas.
 func names(list []inquiry.Witness) string {
 	var out []string
 	for _, w := range list {

@@ -39,7 +39,8 @@ func QuickCast(o compliance.Options) (*Cast, error) {
 	})
 }
 
-// ReadCast builds a Cast from the room changes in messages and from the audit log of archive o.
+// ReadCast builds a Cast from the room changes among the given messages and from the audit log
+// of archive o.
 func ReadCast(o compliance.Options, messages Records) (*Cast, error) {
 	c := &Cast{audiences: map[string][]compliance.Person{}, rooms: map[string][]roomState{}}
 	known := map[compliance.Person]bool{}
@@ -109,12 +110,13 @@ func stateAt(states []roomState, at int64) int {
 	return sort.Search(len(states), func(i int) bool { return states[i].from > at }) - 1
 }
 
-// stateFor is like stateAt, for a message. A room that predates the archive is first recorded
-// just after its first archived message. For such an early message, stateFor returns the first
-// state, or -1 if the message has an audience, which is more accurate.
-func stateFor(states []roomState, at int64, audience bool) int {
+// stateFor is like stateAt, but for a message. A room that predates the archive is first
+// recorded just after its first archived message. For such an early message, stateFor returns
+// the first state. But if the message has an audience, the recorded list of its recipients,
+// stateFor returns -1, because the audience is more accurate.
+func stateFor(states []roomState, at int64, hasAudience bool) int {
 	i := stateAt(states, at)
-	if i < 0 && !audience && len(states) > 0 {
+	if i < 0 && !hasAudience && len(states) > 0 {
 		return 0
 	}
 	return i
@@ -148,8 +150,8 @@ func (c *Cast) Where(r *compliance.Record) string {
 }
 
 // A Witness is a user who could see a message, as a member of the conversation or because the
-// message was encrypted for that user. The two differ until a membership change reaches the
-// sender: a member who was just removed may still have the key.
+// message was encrypted for that user. Members and recipients differ until a membership change
+// reaches the sender: a member who was just removed may still have the key.
 type Witness struct {
 	compliance.Person
 	Member bool `json:"member"` // of the conversation at that moment

@@ -16,9 +16,9 @@ type Hold struct {
 	Since time.Time `json:"since"`
 }
 
-// Holds returns the legal holds in force. Every hold in the audit log counts, but a release
-// counts only if reader, the archive user, signed it when it was written. So write access to
-// the directory is not enough to end a hold.
+// Holds returns the legal holds in force. Every hold in the audit log counts. A release counts
+// only if the archive user (the parameter reader) signed the release when it was written. So
+// write access to the directory is not enough to end a hold.
 func Holds(o compliance.Options, reader compliance.Signer) ([]Hold, error) {
 	acts := o.Book(compliance.Acts)
 	signed, err := acts.SignedBy(reader)
@@ -54,18 +54,18 @@ func (c *Cast) Concerns(names ...string) func(*compliance.Record) bool {
 	return func(r *compliance.Record) bool { return people.Wants(r) || places.Wants(r) }
 }
 
-// Retention returns the Pruning that removes records older than before, except those of the
-// users and conversations in held. A room's membership changes are kept as long as any of its
-// other records, because they show who could see those.
-func (c *Cast) Retention(messages Records, before time.Time, held []string) (compliance.Pruning, error) {
-	p := compliance.Pruning{Before: before, Names: held, Held: c.Concerns(held...)}
+// Retention returns the Pruning that removes records older than cutoff, except those of the
+// users and conversations named in held. A room's membership changes are kept as long as any
+// other record of the room, because the changes show who could see that record.
+func (c *Cast) Retention(messages Records, cutoff time.Time, held []string) (compliance.Pruning, error) {
+	p := compliance.Pruning{Before: cutoff, Names: held, Held: c.Concerns(held...)}
 	alive := map[string]bool{}
-	for id, states := range c.rooms { // a room that still has members needs them for future messages
+	for id, states := range c.rooms { // a room that still has members needs its membership changes for future messages
 		alive[id] = len(states[len(states)-1].members) > 0
 	}
 	p.Needed = func(r *compliance.Record) bool { return r.ChangesRoom() && alive[r.VGroupID] }
 	return p, messages(func(_ []byte, r *compliance.Record) error {
-		if stays, room := alive[r.VGroupID]; room && !stays && (!Time(r).Before(before) || p.Held(r)) {
+		if stays, room := alive[r.VGroupID]; room && !stays && (!Time(r).Before(cutoff) || p.Held(r)) {
 			alive[r.VGroupID] = true
 		}
 		return nil

@@ -34,8 +34,9 @@ const (
 	NoteLogbook  = "logbook"  // the audit log is missing, or begins after the messages
 )
 
+// lacks collects the gaps of one archive.
 type lacks struct {
-	cast *Cast
+	cast *Cast // the archive's membership history
 	list []Lack
 }
 
@@ -61,7 +62,8 @@ func (c *Cast) Lacks(o compliance.Options) ([]Lack, error) {
 	return l.list, err
 }
 
-// ofMessages finds missing messages and files, and late keys. It returns the archive's first record.
+// ofMessages finds missing messages and files, and records that arrived after their sender's
+// key became invalid. It returns the archive's first record.
 func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err error) {
 	readButMissing, orphans := map[string]*compliance.Record{}, map[string]*compliance.Record{}
 	err = o.Book(compliance.Reads).Each(func(_ []byte, r *compliance.Record) error {
@@ -141,11 +143,11 @@ func (l *lacks) ofNetwork(book compliance.Options) error {
 	return err
 }
 
-// ofArchiver finds stops and moves of the archiver, and an audit log that begins late. first is
-// the archive's first record.
-func (l *lacks) ofArchiver(book compliance.Options, first *compliance.Record) error {
+// ofArchiver finds stops and moves of the archiver, and an audit log that begins late.
+// firstRecord is the archive's first record, or nil.
+func (l *lacks) ofArchiver(book compliance.Options, firstRecord *compliance.Record) error {
 	var start, stop *compliance.Record
-	late := first != nil
+	late := firstRecord != nil
 	err := book.Each(func(_ []byte, r *compliance.Record) error {
 		switch e := r.Event(); e.Kind {
 		case compliance.ActStart:
@@ -164,7 +166,7 @@ func (l *lacks) ofArchiver(book compliance.Options, first *compliance.Record) er
 		return nil
 	})
 	if start == nil && late {
-		l.add(NoteLogbook, first, "there is no audit log: people, policies, reads and actions are not recorded")
+		l.add(NoteLogbook, firstRecord, "there is no audit log: people, policies, reads and actions are not recorded")
 	}
 	if stop != nil {
 		l.add(NotePause, stop, "the archiver has stopped: what came since waits at its node")

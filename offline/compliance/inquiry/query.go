@@ -28,7 +28,7 @@ type Filter struct {
 	words         [][]byte
 }
 
-// Filter prepares a query.
+// Filter resolves the names in q against c, the archive's membership history.
 func (c *Cast) Filter(q Query) *Filter {
 	f := &Filter{from: math.MinInt64, until: math.MaxInt64}
 	if !q.From.IsZero() {
@@ -74,10 +74,10 @@ func (f *Filter) containsWords(text []byte) bool {
 	return true
 }
 
-// Search calls each for the records that match q, in archive order, up to most of them (0 means
-// no limit). more reports whether there are further matches. It uses the index and verifies no
-// signatures.
-func (c *Cast) Search(o compliance.Options, q Query, most int, each func(line []byte, r *compliance.Record) error) (more bool, err error) {
+// Search calls visit for the records that match q, in archive order, up to limit records (0
+// means no limit). The result more reports whether there are further matches. Search uses the
+// index and verifies no signatures.
+func (c *Cast) Search(o compliance.Options, q Query, limit int, visit func(line []byte, r *compliance.Record) error) (more bool, err error) {
 	f := c.Filter(q)
 	n := 0
 	enough := errors.New("enough")
@@ -86,10 +86,10 @@ func (c *Cast) Search(o compliance.Options, q Query, most int, each func(line []
 			return nil
 		}
 		n++
-		if most > 0 && n > most {
+		if limit > 0 && n > limit {
 			return enough
 		}
-		return each(line, r)
+		return visit(line, r)
 	})
 	if errors.Is(err, enough) {
 		return true, nil
@@ -102,8 +102,8 @@ func (c *Cast) Search(o compliance.Options, q Query, most int, each func(line []
 type personMatcher struct {
 	who          string // the name or id from the query
 	ids          []string
-	keys         []compliance.Key                // index keys of who and ids
-	audiences    map[string]bool                 // ids of the audiences that include the user
+	keys         []compliance.Key                // search index keys of the name and the ids
+	audiences    map[string]bool                 // ids of the audiences (recorded recipient lists) that include the user
 	rooms        map[string]membership           // by vgroupid
 	audienceKeys map[compliance.Key]bool         // audiences, by index key
 	roomsByKey   map[compliance.Key][]membership // rooms, by index key
@@ -115,11 +115,12 @@ type membership struct {
 	in     []bool
 }
 
-// includes reports whether the user could see a record made at the given time. A membership
-// change is also visible to the members that it removes.
-func (s membership) includes(at int64, audience, change bool) bool {
-	i := stateFor(s.states, at, audience)
-	return i >= 0 && s.in[i] || change && s.includes(at-1, audience, false)
+// includes reports whether the user could see a record made at the given time, in Unix
+// microseconds. hasAudience says that the record has a recipient list. changesRoom says that it
+// is a membership change, which is also visible to the members that it removes.
+func (s membership) includes(at int64, hasAudience, changesRoom bool) bool {
+	i := stateFor(s.states, at, hasAudience)
+	return i >= 0 && s.in[i] || changesRoom && s.includes(at-1, hasAudience, false)
 }
 
 func (c *Cast) matchPerson(who string) *personMatcher {
@@ -163,6 +164,7 @@ func (c *Cast) matchPerson(who string) *personMatcher {
 	return p
 }
 
+// is reports whether id or name identifies the user. An empty string matches nobody.
 func (p *personMatcher) is(id, name string) bool {
 	return id != "" && slices.Contains(p.ids, strings.ToLower(id)) || name != "" && typed.SameName(name, p.who)
 }
@@ -173,6 +175,7 @@ func (p *personMatcher) matches(r *compliance.Record) bool {
 		slices.ContainsFunc(r.Event().People, func(o compliance.Person) bool { return p.is(o.ID, o.Name) })
 }
 
+// named reports whether the index entry may have the user as its sender or receiver.
 func (p *personMatcher) named(g *compliance.Glimpse) bool {
 	for _, k := range p.keys {
 		if slices.Contains(g.People[:], k) {

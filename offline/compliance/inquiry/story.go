@@ -12,15 +12,15 @@ import (
 type Story struct {
 	Record    *compliance.Record   `json:"record"`
 	Where     string               `json:"conversation"`
-	Witnesses []Witness            `json:"could_see"`
-	Reads     []*compliance.Record `json:"reads"` // the first read receipt of each reader
-	Later     []*compliance.Record `json:"later"` // edits, replies and its recall
+	Witnesses []Witness            `json:"could_see"` // the users who could see the message
+	Reads     []*compliance.Record `json:"reads"`     // the first read receipt of each reader
+	Later     []*compliance.Record `json:"later"`     // edits, replies and its recall
 }
 
 // ErrNoRecord means that the archive has no record of that number or id.
 var ErrNoRecord = errors.New("the archive has no such record")
 
-// Story returns the Story of the record whose number or message_id is name.
+// Story returns the Story of the record with the given number or message_id.
 func (c *Cast) Story(o compliance.Options, name string) (Story, error) {
 	s := Story{Reads: []*compliance.Record{}, Later: []*compliance.Record{}}
 	n, err := strconv.ParseUint(name, 10, 64)

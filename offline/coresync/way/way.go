@@ -127,26 +127,26 @@ func (w Way) auth() *proxy.Auth {
 	return &proxy.Auth{User: name, Password: password}
 }
 
-// Dial connects to the address to, a host:port. A proxy gets the host name unresolved, so no
-// DNS query reveals it.
-func (w Way) Dial(ctx context.Context, to string) (net.Conn, error) {
+// Dial connects to target, a host:port. A proxy gets the host name unresolved, so no DNS query
+// reveals the name.
+func (w Way) Dial(ctx context.Context, target string) (net.Conn, error) {
 	toProxy := egress.ProxyDialer()
 	switch w.scheme {
 	case "":
-		return egress.Dialer(net.Dialer{}).DialContext(ctx, "tcp", to)
+		return egress.Dialer(net.Dialer{}).DialContext(ctx, "tcp", target)
 	case "socks5":
 		d, err := proxy.SOCKS5("tcp", w.addr, w.auth(), toProxy)
 		if err != nil {
 			return nil, err
 		}
-		return d.(proxy.ContextDialer).DialContext(ctx, "tcp", to)
+		return d.(proxy.ContextDialer).DialContext(ctx, "tcp", target)
 	}
 	c, err := toProxy.DialContext(ctx, "tcp", w.addr)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Now()) }) // fails only if it is closed
-	rest, err := w.tunnel(c, to)
+	rest, err := w.tunnel(c, target)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -156,8 +156,9 @@ func (w Way) Dial(ctx context.Context, to string) (net.Conn, error) {
 	return &prefixedConn{c, rest}, nil
 }
 
-// tunnel sends an HTTP CONNECT request (RFC 9110, 9.3.6). It returns the bytes that were read
-// beyond the response, because the core's server sends its greeting first.
+// tunnel sends an HTTP CONNECT request (RFC 9110, 9.3.6). It returns any bytes that were read
+// beyond the response. There can be some, because the core's server sends its greeting without
+// waiting for the client.
 func (w Way) tunnel(c io.ReadWriter, to string) (rest []byte, err error) {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: to}, Host: to, Header: http.Header{"User-Agent": {""}}}
 	if w.login != "" {
