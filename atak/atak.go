@@ -48,15 +48,15 @@ const (
 	MaxRecipients  = 64               // recipients of one position or event
 	MaxPackage     = depot.MaxPackage // bytes of one uploaded file
 	maxRemembered  = 1024             // entries in one in-memory table
-	maxMarks       = 100              // marks sent to a client when it connects
-	maxGroups      = 100              // groups announced to a client; it learns of others with their first text
+	maxMarks       = 100              // marks (positions that were sent once) shown to a client when it connects
+	maxGroups      = 100              // groups announced to a client; it learns of any other group from that group's first text
 	linger         = 5 * time.Second  // how long a session outlives its last client, so that read receipts still go out
 	handshakeTime  = 10 * time.Second // timeout of a TLS handshake
 	idleTime       = 5 * time.Minute  // timeout of a stream that receives nothing
 	silentTime     = 25 * time.Second // silence after which a stream may be evicted for a new one; ATAK's own timeout
 	offerTime      = 10 * time.Second // until a file offer goes stale, as with ATAK's own offers
 	chatTime       = 24 * time.Hour   // until a chat event goes stale
-	maxSpan        = 24 * time.Hour
+	maxSpan        = 24 * time.Hour   // longest time for which a device's position stays valid
 )
 
 // Errors that callers can test for.
@@ -99,12 +99,13 @@ type User interface {
 
 	// Groups lists the user's groups and rooms. Those that the user has left come last.
 	Groups(ctx context.Context) ([]Group, error)
-	// MakeGroup and ChangeGroup return when the change is durable. once is an idempotency key.
+	// MakeGroup and ChangeGroup return when the change is durable. The parameter "once" is an
+	// idempotency key.
 	MakeGroup(ctx context.Context, title string, members []PersonID, once string) (ConversationID, error)
 	ChangeGroup(ctx context.Context, in ConversationID, c GroupChange) error
 
-	// The Send methods return when the message is durable. once is an idempotency key: a second
-	// call with the same key creates no second message.
+	// The Send methods return when the message is durable. The parameter "once" is an
+	// idempotency key: a second call with the same key creates no second message.
 	SendText(ctx context.Context, to ConversationID, text, once string) (MessageID, error)
 	SendPosition(ctx context.Context, to ConversationID, p Position) error
 	SendFile(ctx context.Context, to ConversationID, name, once string, r io.Reader) (MessageID, error)
@@ -112,8 +113,9 @@ type User interface {
 	OpenFile(ctx context.Context, id MessageID) (io.ReadCloser, error)
 	Read(ctx context.Context, id MessageID) error
 	// Unread returns at most n messages that are unread or were edited recently, oldest first.
-	// Positions returns the newest live position of each device of other users, and their newest
-	// marks, including recalled ones, up to the given number of marks.
+	// Positions returns the newest live position of each device of other users. It also returns
+	// those users' newest messages of kind [Mark], including recalled ones; the parameter
+	// "marks" limits their number.
 	Unread(ctx context.Context, n int) ([]Message, error)
 	Positions(ctx context.Context, marks int) ([]Message, error)
 	Close()
@@ -133,10 +135,10 @@ type Group struct {
 	In       ConversationID
 	Title    string
 	Members  []Person // includes the user; empty if the user is not a member
-	Inside   bool
+	Inside   bool     // the user is a member
 	MayWrite bool
 	Equals   bool // a group rather than a room: every member may add and remove members
-	Default  bool // a policy names it, so no user chose its title
+	Default  bool // a policy defines the group, so no user chose its title
 	Changes  int  // number of changes so far
 	// Everybody marks the room for messages to the whole network. Unlisted means that nobody has
 	// written in that room yet.
@@ -157,10 +159,10 @@ type Kind uint8
 
 // The kinds of messages.
 const (
-	Text  Kind = iota + 1
-	Place      // a live position, valid until the person's next one
-	Mark       // a position that was sent once, valid until it expires or is recalled
-	Package
+	Text    Kind = iota + 1
+	Place        // a live position, valid until the person's next one
+	Mark         // a position that was sent once, valid until it expires or is recalled
+	Package      // a file
 )
 
 // A Message is a message that a user has sent or received.
@@ -181,13 +183,13 @@ type Message struct {
 	Delivered bool
 	Read      bool
 	Caveat    string // a warning to show to the reader with the text
-	Failed    string // why it will not arrive; empty while it still may
+	Failed    string // why the message will not arrive; empty while it still may
 	// Withheld is the reason why the user may not see this file or position. It is empty if the
 	// user may.
 	Withheld string
 
 	Urgency  int    // levels of precedence above ROUTINE
-	ClientID string // for a text: the id that the author's TAK client gave it, packed
+	ClientID string // for a text: the id that the author's TAK client gave it, in a compact encoding
 }
 
 // A Forbidden error reports that a policy or a room forbids an action. Rule is shown to the user.

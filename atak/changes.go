@@ -8,16 +8,18 @@ import (
 	"outrider/atak/object"
 )
 
-// changes queues changed items from the node to a session. It keeps only the newest version of each
-// item, so it never holds more items than the node stores.
+// A changes is the queue that carries changed items (replicated key-value entries) from the
+// node to a user's session. It keeps only the newest version of each item, so it never holds
+// more items than the node stores.
 type changes struct {
-	ready chan struct{}
+	ready chan struct{} // signalled when the list has something to take
 
 	mu   sync.Mutex
 	list []Item
-	at   map[itemName]int
+	at   map[itemName]int // each queued item's index in list
 }
 
+// An itemName identifies an item, whatever its version.
 type itemName struct {
 	in         ConversationID
 	space, key string
@@ -65,8 +67,8 @@ func (s *Server) ItemChanged(user PersonID, it Item) {
 	}
 }
 
-// itemChanged passes a map object to the board, and any other item to the missions. It runs on the
-// session's goroutine.
+// itemChanged passes a map object to the board, which keeps the clients' maps up to date, and
+// any other item to the missions. It runs on the session's goroutine.
 func (us *userSession) itemChanged(ctx context.Context, it Item) {
 	if it.Space == object.Space {
 		us.board.Changed(ctx, it.onMap())

@@ -38,7 +38,7 @@ func (r *groupIndex) channels(ctx context.Context) ([]channel, error) {
 	}
 	for _, g := range groups {
 		name := g.Title
-		if titles[name] > 1 { // so that copying a group's title captures none of its traffic
+		if titles[name] > 1 { // with duplicate titles, add the id, so that a group that copies a title gets none of the original's traffic
 			name += " " + string(g.In)
 		}
 		out = append(out, channel{name, g.In})
@@ -58,8 +58,9 @@ func (r *groupIndex) hears(ctx context.Context, in ConversationID) bool {
 	return !off
 }
 
-// enabledChannels returns the groups that receive broadcasts while the public channel is off: those that the
-// user has explicitly left on. It omits groups to which the user was added after that choice.
+// enabledChannels returns the groups that receive broadcasts while the public channel is off:
+// those that the user has explicitly left on. It omits groups to which the user was added after
+// that choice.
 func (r *groupIndex) enabledChannels(ctx context.Context) (out []Person, err error) {
 	list, err := r.channels(ctx)
 	for _, ch := range list[1:] {
@@ -89,7 +90,7 @@ type channelRow struct {
 	Direction string `json:"direction"`
 	Created   string `json:"created"`
 	Type      string `json:"type"`
-	Bitpos    int    `json:"bitpos"`
+	Bitpos    int    `json:"bitpos"` // the channel's number
 	Active    bool   `json:"active"`
 }
 

@@ -39,7 +39,7 @@ func (us *userSession) addressee(ctx context.Context, c *client, device string, 
 		if err != nil {
 			return to, false, err
 		}
-		g, err := standing(groups, id)
+		g, err := builtInChatGroup(groups, id)
 		return g.address(), true, err
 	case isOwnGroup(chat):
 		return us.directory.ownGroup(ctx, c, device, e)
@@ -90,7 +90,7 @@ func (us *userSession) sendChat(ctx context.Context, c *client, device string, t
 	if to.ID == "" { // some clients give each member's copy its own uid
 		name = device + "." + id
 	}
-	msg, err := us.sendText(ctx, to, e.Find("remarks").Text, act("chat", name, to), id)
+	msg, err := us.sendText(ctx, to, e.Find("remarks").Text, idempotencyKey("chat", name, to), id)
 	if err != nil {
 		return err
 	}

@@ -34,13 +34,13 @@ type client struct {
 
 	conn   net.Conn
 	queue  *stream.Queue
-	serial string // serial number of the client's certificate
-	since  time.Time
+	serial string    // serial number of the client's certificate
+	since  time.Time // when the client connected
 
-	refrain  stream.Refrain
+	refrain  stream.Refrain // gives a repeated notice the same message id, so that the device shows it once
 	greeting greeting
-	presumed string // the device that last used the certificate
-	cursor   *cursor.Tracker
+	presumed string          // uid of the device that last used the certificate
+	cursor   *cursor.Tracker // records which messages the device has received
 	mail     *delivery
 	wantsMap atomic.Bool // send map objects even if the cursor says that the device has them
 
@@ -50,9 +50,9 @@ type client struct {
 	bound    string        // the device whose cursor this client advances
 	lacksMap bool          // the whole map must be sent again once uid is known
 	proof    proof         // the evidence for uid and callsign
-	colour   string        // the device's team; empty until known
-	hushed   time.Time     // when hush was called; zero if the client is not hushed
-	missed   bool          // an event was skipped while the client was hushed
+	colour   string        // the device's team, which TAK names by a colour; empty until known
+	hushed   time.Time     // when map updates were paused to make the client identify itself (see hush); zero if they are not paused
+	missed   bool          // an event was skipped while map updates were paused
 	last     sending       // the last send that tellOncePerSend reported
 	heard    time.Time     // when the client last sent a message
 	closed   bool          // disconnected because it stopped reading
@@ -194,9 +194,10 @@ func guessKind(data []byte) stream.Kind {
 	return stream.KindOf(strings.TrimLeft(string(rest[:min(len(rest), 16)]), `"'`))
 }
 
-// replaceOlder closes earlier connections of the same device, which has reconnected over another
-// path and would not notice them. The newest of them stays open if it is from the same address,
-// because a program may open a new connection before it has read the previous one to the end.
+// replaceOlder closes earlier connections of the same device. A device that has reconnected
+// over another network path does not notice that they are still open. The newest earlier
+// connection stays open if it is from the same address as c, because a program may open a new
+// connection before it has read the previous one to the end.
 func (c *client) replaceOlder(uid string) {
 	older := slices.DeleteFunc(c.clients.all(), func(o *client) bool {
 		other, _, _ := o.identity()
@@ -239,7 +240,7 @@ func (c *client) sendFinalNotice(text string) {
 
 const finalNoticeTime = time.Second
 
-// reject sends a client that cannot be admitted the reason, and closes the connection.
+// reject tells a client why it cannot be admitted, and closes the connection.
 func (c *client) reject(ctx context.Context, why string) {
 	ctx, stop := context.WithCancel(ctx)
 	var writer sync.WaitGroup
@@ -252,8 +253,8 @@ func (c *client) reject(ctx context.Context, why string) {
 
 func (c *client) send(e cot.Event) { c.sendThen(e, nil) }
 
-// sendThen queues an event, unless the client already has it from a feed. It calls written, which
-// may be nil, when the event has been written or skipped.
+// sendThen queues an event, unless the client already has it from a feed. The callback
+// "written", which may be nil, is called when the event has been written or skipped.
 func (c *client) sendThen(e cot.Event, written func()) {
 	track, wanted := e.UID, !c.env.gates.Load().has(c, &e)
 	if wanted {
@@ -305,9 +306,9 @@ func (c *client) refuse(e *cot.Event, reason stream.Reason, text string) {
 // A sending is the uid and the recipients of an event that a person sent.
 type sending struct{ uid, to string }
 
-// tellOncePerSend tells the user the outcome of an event that they sent. A client sends one copy per
-// recipient, and the user is told once for all copies. Another copy to the first recipient counts
-// as a new send.
+// tellOncePerSend tells the user the outcome of an event that they sent. A client sends one
+// copy of the event per recipient, and the user is told only about the first copy. If that
+// first copy's recipient gets the event again, the user has sent it anew, and is told again.
 func (c *client) tellOncePerSend(e *cot.Event, text string) {
 	callsigns, uids, _ := e.Dests()
 	now := sending{e.UID, strings.Join(append(callsigns, uids...), "\n")}

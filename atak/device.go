@@ -21,8 +21,8 @@ const (
 	byPing           // a ping, whose uid contains the device's uid
 )
 
-// speaker returns the uid and callsign that an event gives for the device that sent it.
-func speaker(e *cot.Event) (uid, callsign string, p proof) {
+// senderOf returns the uid and callsign that an event gives for the device that sent it.
+func senderOf(e *cot.Event) (uid, callsign string, p proof) {
 	switch {
 	case e.Type == "t-x-c-t":
 		if uid, ok := strings.CutSuffix(e.UID, "-ping"); ok { // ATAK's form; other clients use any uid
@@ -40,8 +40,8 @@ func speaker(e *cot.Event) (uid, callsign string, p proof) {
 }
 
 // isOwn reports whether an event is a client's own position. Such an event names the client's
-// software (takv) or its endpoint. A marker, an aircraft or another map object has a callsign too,
-// but has neither of those, or links to its creator.
+// software (takv) or its endpoint. A marker, an aircraft or another map object also has a
+// callsign, but it either names no software and no endpoint, or has a link to its creator.
 func isOwn(e *cot.Event) bool {
 	if !strings.HasPrefix(e.Type, "a-") || e.Find("archive") != nil {
 		return false
@@ -117,8 +117,9 @@ func (c *client) team() string {
 	return c.colour
 }
 
-// hushTime is how long a client is hushed at most. ATAK sends a ping, which identifies it, after
-// 15 s without data from its server.
+// hushTime is the longest time for which map updates to an unidentified client are paused
+// ("hushed"). ATAK sends a ping, which identifies the device, after 15 s without data from its
+// server.
 const hushTime = 20 * time.Second
 
 // everyone is the uid used for a device that does not identify itself.
@@ -170,8 +171,8 @@ func (us *userSession) named(ctx context.Context, c *client) {
 	us.board.Remind(screen{c})
 }
 
-// expireHushes gives up on devices that did not identify themselves within hushTime. Their chats are then
-// addressed to everyone at that client.
+// expireHushes gives up on devices that did not identify themselves within hushTime. Chats to
+// such a client are then addressed to the placeholder uid "all".
 func (us *userSession) expireHushes(ctx context.Context) {
 	for _, c := range us.clients.all() {
 		c.mu.Lock()

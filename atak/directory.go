@@ -137,7 +137,8 @@ func endsWithName(callsign, name string) bool {
 	return false
 }
 
-// partner returns the other person of a direct chat.
+// partner returns the person to whom a direct chat event is addressed. It returns errGroups if
+// the event belongs to a group chat.
 func (dir *directory) partner(ctx context.Context, e cot.Event) (Person, error) {
 	people, err := dir.user.People(ctx)
 	if err != nil {
@@ -191,8 +192,10 @@ func (dir *directory) seen(p PersonID) time.Time {
 	return dir.cfg.Now()
 }
 
-// receivers returns the recipients of a map object or file. A Person without a conversation stands
-// for everybody. An unaddressed alert goes to everybody, whichever channels are on.
+// receivers returns the recipients of a map object or file. A Person without a conversation
+// stands for everybody. An unaddressed alert always goes to everybody. Any other unaddressed
+// event goes to everybody if the public channel is on, and otherwise to the channels that are
+// on. An unaddressed deletion has no recipients of its own.
 func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, error) {
 	to, err := dir.dests(ctx, e)
 	switch {
@@ -209,7 +212,9 @@ func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, err
 	return to, err
 }
 
-// moved shows a position to all clients if it is new, and in any case to newcomer, which may be nil.
+// moved records a person's position, unless its channel is off. It shows the position to all
+// clients if the position is new. The client "newcomer", which may be nil, gets the position
+// even if it is not new.
 func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Screen) {
 	if !dir.groupIndex.hears(ctx, m.Group.In) {
 		return
@@ -222,9 +227,9 @@ func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Scree
 	dir.people.Moved(ctx, m.Peer.onMap(), dir.checkCallsign(ctx, m), newcomer)
 }
 
-// checkCallsign returns a message's position with a callsign that cannot impersonate anybody. It
-// drops a callsign that is another user's name, and appends the sender's name to one that a device
-// of this user has.
+// checkCallsign returns a message's position with a callsign that cannot impersonate anybody. A
+// callsign that is another user's name is dropped. If one of this user's own devices has the
+// same callsign, the sender's name is appended.
 func (dir *directory) checkCallsign(ctx context.Context, m Message) Position {
 	p := m.Position
 	if p.Callsign == "" {

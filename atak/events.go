@@ -50,6 +50,7 @@ func personOf(uid string) (PersonID, bool) {
 
 const nodeUID = stream.NodeUID
 
+// theNode is the sender of the notices that the node itself writes.
 var theNode = Person{Name: "Outrider"}
 
 func newUID() string {
@@ -58,16 +59,17 @@ func newUID() string {
 	return hex.EncodeToString(b)
 }
 
-// event returns an event with the current time and no location, which goes stale after holds.
-func (env *environment) event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
-	return env.voice().Event(uid, kind, how, holds, detail...)
+// event returns an event with the current time and no location, which goes stale after lifetime.
+func (env *environment) event(uid, kind, how string, lifetime time.Duration, detail ...cot.Element) cot.Event {
+	return env.voice().Event(uid, kind, how, lifetime, detail...)
 }
 
+// voice returns the builder of the events that this node originates.
 func (env *environment) voice() board.Voice {
 	return board.Voice{Tag: env.tag, Version: env.cfg.Version, Now: env.cfg.Now}
 }
 
-// negotiationTime is how long a client may take to agree on version 1.
+// negotiationTime is how long a client may take to agree on version 1 (protobuf) of the TAK protocol.
 const negotiationTime = time.Minute
 
 func (env *environment) control(kind string, child ...cot.Element) cot.Event {
@@ -90,7 +92,8 @@ func (env *environment) pong() cot.Event {
 	return env.event("takPong", "t-x-c-t-r", "m-g", 20*time.Second)
 }
 
-// eventOf converts a position or a mark to the event that clients get.
+// eventOf converts a live position, or a mark (a position that was sent once), to the event
+// that clients get.
 func (env *environment) eventOf(m Message) (cot.Event, bool) {
 	switch {
 	case m.Withheld != "":
@@ -155,7 +158,8 @@ func (m Message) versionID() MessageID {
 	return m.ID + editMark + MessageID(hex.EncodeToString(sum[:4]))
 }
 
-// EditTime is how long after an edit a text is still sent to clients although the user had read it.
+// EditTime is how long after an edit the new text is still sent to clients, even if the user
+// had read the original.
 const EditTime = 24 * time.Hour
 
 func (m Message) editedLately(now time.Time) bool {
@@ -187,7 +191,7 @@ func (env *environment) chat(m Message, v deviceChat) cot.Event {
 	e := env.event("GeoChat."+who+"."+v.id+"."+id, "b-t-f", "h-g-i-g-o", chatTime, chat, cot.E("link", "uid", who, "type", "a-f-G-U-C", "relation", "p-p"))
 	at := sent.UTC().Truncate(time.Millisecond)
 	if !sent.IsZero() && at.Before(e.Time) {
-		e.Time, e.Start = at, at // the original time; stale stays a day from now, or a late message would be dropped
+		e.Time, e.Start = at, at // keep the original time; the stale time stays a day from now, because a client drops a stale message
 	}
 	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+who, "to", v.id, "time", e.Time.Format(time.RFC3339Nano))
 	remarks.Text = m.Text

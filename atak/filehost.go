@@ -14,10 +14,11 @@ import (
 	"outrider/atak/stream"
 )
 
-// A fileHost connects the file server and the missions to one user.
+// A fileHost connects the file server (package depot) and the missions to one user. Its
+// exported methods implement depot.Host.
 type fileHost struct {
 	cfg        *Config
-	voice      board.Voice
+	voice      board.Voice // builds the events that this node originates
 	losses     *stream.Losses
 	user       User
 	self       Person
@@ -25,11 +26,11 @@ type fileHost struct {
 	registry   *registry
 	clients    *clientSet
 	directory  *directory
-	board      *board.Objects
-	spool      *spool
-	filed      *recentByID[bool]
-	hosts      *recentByID[string]
-	addrs      func() (events, https net.Addr)
+	board      *board.Objects                  // the user's map objects
+	spool      *spool                          // encrypted copies of the files that clients upload and download
+	filed      *recentByID[bool]               // file messages that a mission or the server's file list is known to hold
+	hosts      *recentByID[string]             // by client IP address: the host and port under which that client reaches this server
+	addrs      func() (events, https net.Addr) // returns the addresses of the two listeners
 }
 
 func (h *fileHost) depot() depot.Depot {
@@ -55,8 +56,8 @@ func (h *fileHost) Rooms(ctx context.Context) (out []mission.Room, err error) {
 	return out, err
 }
 
-// itemFor converts an item for package mission. It returns false for a personal item, and for one
-// in a conversation that the user is not in.
+// itemFor converts an item (a replicated key-value entry) for package mission. It returns false
+// for a personal item, and for an item of a conversation that the user is not in.
 func (h *fileHost) itemFor(groups []Group, it Item) (mission.Item, bool) {
 	out := mission.Item{In: string(it.In), Space: it.Space, Key: it.Key, Author: personFor(it.Author), Changed: it.Changed, Came: it.Came, Expires: it.Expires}
 	if !it.Deleted {
@@ -100,8 +101,8 @@ func (h *fileHost) changed(ctx context.Context, it Item) {
 	}
 }
 
-// takes adds an event that is addressed to a mission, other than a chat, to that mission. It
-// reports whether the event was of that kind.
+// takes reports whether an event is addressed to a mission and is not a chat. If so, it adds
+// the event to that mission, and tells the client if that fails.
 func (h *fileHost) takes(ctx context.Context, c *client, e cot.Event) bool {
 	if len(mission.Dests(&e)) == 0 || strings.HasPrefix(e.Type, "b-t-") {
 		return false
@@ -114,7 +115,8 @@ func (h *fileHost) takes(ctx context.Context, c *client, e cot.Event) bool {
 	return true
 }
 
-// chatRoom is like userSession.addressee, for a chat that is addressed to a mission.
+// chatRoom returns the room that receives a chat that is addressed to a mission. It returns
+// errGroups if the chat names no mission.
 func (h *fileHost) chatRoom(ctx context.Context, e cot.Event) (to Person, said bool, err error) {
 	if len(mission.Dests(&e)) == 0 {
 		return to, false, errGroups
@@ -123,13 +125,13 @@ func (h *fileHost) chatRoom(ctx context.Context, e cot.Event) (to Person, said b
 	return Person{In: ConversationID(in), Name: e.Find("__chat").Attr("chatroom")}, true, err
 }
 
-// Send queues events for the devices that to selects. It waits briefly for a full queue, because a
-// whole mission arrives at once when a partition heals.
-func (h *fileHost) Send(to func(uid string) bool, events ...cot.Event) {
+// Send queues events for the selected devices. It waits briefly for a full queue,
+// because a whole mission arrives at once when a partition heals.
+func (h *fileHost) Send(selects func(uid string) bool, events ...cot.Event) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	for _, c := range h.clients.all() {
-		if uid, _, _ := c.identity(); to(uid) {
+		if uid, _, _ := c.identity(); selects(uid) {
 			c.pace(ctx)
 			for _, e := range events {
 				if e.UID != uid { // a marker must not move the device itself

@@ -42,7 +42,7 @@ func (us *userSession) handleFileOffer(ctx context.Context, c *client, e cot.Eve
 }
 
 func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot.Event, f entry, ask *cot.Element) error {
-	id, err := us.files.depot().Offer(ctx, string(to.In), f, act("file", e.UID, to))
+	id, err := us.files.depot().Offer(ctx, string(to.In), f, idempotencyKey("file", e.UID, to))
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,8 @@ func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot
 }
 
 // offerFile checks that a file is safe to unpack, and offers it to the device. Until the device
-// acknowledges the file, its cursor counts the offers.
+// acknowledges the file, the device's cursor (its stored record of delivered messages) counts
+// the offers. After maxOffers, the user is told to open the file in the web app.
 func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
 	key := m.cursorKey()
 	c.registry.preparing.Lock()
@@ -91,6 +92,8 @@ func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
 	return err == nil
 }
 
+// sourceOf returns the host part of an address. The result is a MessageID only because the
+// table fileHost.hosts takes keys of that type.
 func sourceOf(addr string) MessageID {
 	host, _, _ := net.SplitHostPort(addr)
 	return MessageID(host)

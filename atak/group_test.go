@@ -209,7 +209,7 @@ func TestDefaultRoomKeepsItsChat(t *testing.T) {
 		{[]Group{policy, made, second}, ""},
 		{[]Group{former, made}, made.In},
 	} {
-		if g, err := standing(c.groups, allChat); g.In != c.want || (err != nil) != (c.want == "") {
+		if g, err := builtInChatGroup(c.groups, allChat); g.In != c.want || (err != nil) != (c.want == "") {
 			t.Errorf("of %+v: %q, %v; want %q", c.groups, g.In, err, c.want)
 		}
 	}

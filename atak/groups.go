@@ -25,12 +25,12 @@ const (
 // allChat is the broadcast chat that every client has, and oldAllChat is its name in old clients.
 const allChat, oldAllChat = "All Chat Rooms", "All Streaming"
 
-// standing finds the group behind a client's built-in chat ("All Chat Rooms" or a team's): the
-// user's only group or room with that title. Anybody can add the user to another group with the
-// same title, so several matches are an error, unless a policy names one of them. With no match,
-// "All Chat Rooms" is the room of everybody.
-func standing(groups []Group, title string) (Group, error) {
-	found := called(groups, title)
+// builtInChatGroup finds the group behind a client's built-in chat ("All Chat Rooms" or a team's chat):
+// the user's only group or room with that title. Anybody can add the user to another group with
+// the same title, so several matches are an error, unless a policy defines one of them. With no
+// match, "All Chat Rooms" is the room that holds all users of the network.
+func builtInChatGroup(groups []Group, title string) (Group, error) {
+	found := groupsTitled(groups, title)
 	if slices.ContainsFunc(found, func(g Group) bool { return g.Default }) {
 		found = slices.DeleteFunc(found, func(g Group) bool { return !g.Default })
 	}
@@ -46,16 +46,16 @@ func standing(groups []Group, title string) (Group, error) {
 	return Group{}, addressError(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others in the web app", len(found), title))
 }
 
-// called returns the groups that have the given title and that the user is in.
-func called(groups []Group, title string) []Group {
+// groupsTitled returns the groups that have the given title and that the user is in.
+func groupsTitled(groups []Group, title string) []Group {
 	return slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || !typed.SameName(g.Title, title) })
 }
 
 // A groupIndex caches one user's groups, and maps them to the chats and channels of the user's devices.
 type groupIndex struct {
 	user  User
-	made  *madeGroups
-	stale atomic.Bool
+	made  *madeGroups // the groups that the user's devices created, and the channel selection
+	stale atomic.Bool // the cache must be reloaded
 
 	mu     sync.Mutex
 	groups []Group
@@ -139,7 +139,7 @@ func (r *groupIndex) chatOfGroup(groups []Group, g Group, c *client) deviceChat 
 
 // titled returns title if the built-in chat of that title maps to g, and "" otherwise.
 func titled(groups []Group, g Group, title string) string {
-	if s, err := standing(groups, title); err != nil || s.In != g.In {
+	if s, err := builtInChatGroup(groups, title); err != nil || s.In != g.In {
 		return ""
 	}
 	return title
@@ -172,7 +172,7 @@ func (r *groupIndex) named(ctx context.Context, names []string) (out []Person, e
 		}
 		g, ok := findGroup(groups, ConversationID("room:"+title))
 		if !ok {
-			g, _ = standing(groups, title) // not an error: the setting may be for another user of the node
+			g, _ = builtInChatGroup(groups, title) // not an error: the setting may be for another user of the node
 		}
 		if g.Inside && !slices.Contains(out, g.address()) {
 			out = append(out, g.address())
@@ -181,11 +181,12 @@ func (r *groupIndex) named(ctx context.Context, names []string) (out []Person, e
 	return out, nil
 }
 
-// announce tells a device about its user's groups, and about each change, until ctx ends. It sends
-// a chat message in each group, which is the only way in which clients learn of one.
+// announce tells a device about its user's groups, and about each change, until ctx ends. It
+// sends a chat message in each group, because clients learn of a group only from a message in
+// it.
 func (r *groupIndex) announce(ctx context.Context, c *client) {
 	var mates []Person
-	channels, _ := r.channels(ctx) // on error, the client is told to fetch them once too often
+	channels, _ := r.channels(ctx) // on error, the client gets one needless request to fetch its channels
 	<-c.greeting.done
 	for {
 		select {
@@ -216,7 +217,7 @@ func (r *groupIndex) announce(ctx context.Context, c *client) {
 			if g.Unlisted || !g.Inside && v.parent == teamsFolder { // the team's chat continues in another group
 				continue
 			}
-			v.owner = strconv.FormatBool(v.tree != nil) // a device replaces its member list only with one from the owner
+			v.owner = strconv.FormatBool(v.tree != nil) // a device accepts a new member list only from a message that claims to be from the group's owner
 			c.pace(ctx)
 			c.sendOnce("group/"+string(g.In), c.groupVersion(id, v.members), c.env.chat(Message{ID: id, Peer: theNode, Text: text}, v))
 		}

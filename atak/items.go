@@ -36,15 +36,16 @@ type Item struct {
 	Everybody        bool // In is the room of all users of the network
 	Space, Key       string
 	Body             []byte
-	Deleted          bool // also set once it has expired
-	Personal, Mine   bool
+	Deleted          bool   // also set once it has expired
+	Personal, Mine   bool   // Personal: only its author can change it; Mine: the user is its author
 	Version          uint64 // a later version has a higher number
 	Author           Person
 	Changed, Expires time.Time
 	Came             time.Time // when it arrived at this node
 
-	// Delivery state of an item that this node sent: the number of recipients, those whom it has
-	// reached, and whether it cannot leave the node.
+	// Delivery state of an item that this node sent. Readers is the number of recipients,
+	// Reached lists those whom the item has reached, and Failed means that the item cannot
+	// leave the node.
 	Readers int
 	Reached []Person
 	Failed  bool

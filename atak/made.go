@@ -31,8 +31,9 @@ type madeGroups struct {
 	naming   sync.RWMutex // held from the creation of a group until its uid is recorded
 }
 
-// openMade loads the groups and the channel selection. A file that no key decrypts counts as empty:
-// each group is found again with its device's next chat.
+// openMade loads the groups and the channel selection. A file that no key decrypts counts as
+// empty. No group is lost by that: each is found again when the device that created it next
+// sends a chat in it.
 func openMade(path string, keys *spool) (*madeGroups, error) {
 	m := new(madeGroups)
 	return m, errors.Join(m.open(path, "groups", keys), m.off.open(path+".channels", "channels", keys))
@@ -41,8 +42,8 @@ func openMade(path string, keys *spool) (*madeGroups, error) {
 // A sealedMap is a map stored in one encrypted file: a 12-byte nonce, then JSON encrypted by
 // AES-256-GCM with the user's spool key.
 type sealedMap[V any] struct {
-	path, purpose string
-	keys          *spool
+	path, purpose string // purpose names the content in errors, and binds the encryption to it
+	keys          *spool // the user's encrypted file store, which holds the keys
 
 	mu sync.Mutex
 	by map[string]V
@@ -57,7 +58,7 @@ func (m *sealedMap[V]) open(path, purpose string, keys *spool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("atak: read %s: %w", purpose, err)
 	}
-	if plain, earlier := keys.Unseal(purpose, b); json.Unmarshal(plain, &m.by) == nil && earlier { // re-encrypt: earlier keys are not kept forever
+	if plain, earlier := keys.Unseal(purpose, b); json.Unmarshal(plain, &m.by) == nil && earlier { // an earlier key decrypted the file: re-encrypt it, because earlier keys are not kept forever
 		return m.write(m.by)
 	}
 	return nil
@@ -78,12 +79,12 @@ func (m *sealedMap[V]) get(name string) (V, bool) {
 	return v, ok
 }
 
-// edit applies do to a copy of the map, and adopts the copy once it is durable.
-func (m *sealedMap[V]) edit(do func(by map[string]V)) error {
+// edit calls change on a copy of the map, and adopts the copy when it is durable.
+func (m *sealedMap[V]) edit(change func(by map[string]V)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	by := maps.Clone(m.by)
-	do(by)
+	change(by)
 	err := m.write(by)
 	if err == nil {
 		m.by = by

@@ -20,12 +20,13 @@ type markTracker struct {
 	voice   board.Voice
 	clients *clientSet
 
-	mu    sync.Mutex        // keeps a mark's changes in order for each client; taken before the clientSet's
+	mu    sync.Mutex        // keeps a mark's changes in order for each client; locked before the clientSet's mutex
 	shown *recentByID[mark] // marks that were shown or removed
 }
 
 // show displays a mark on the given clients, or removes it if it was recalled. A client that
-// connects meanwhile may see either, but a recalled mark is never shown again.
+// connects during a recall may get either the mark or its removal, but after the recall the
+// mark is never shown again.
 func (mt *markTracker) show(m Message, to ...*client) {
 	mt.mu.Lock()
 	defer mt.mu.Unlock()
@@ -81,9 +82,10 @@ func markUID(id MessageID) string { return "OUTRIDER.mark." + string(id) }
 // the people's tracks.
 const spotColour = "-16711681"
 
-// markEvent converts a mark to an ATAK spot marker. The marker has no <archive/>, so a lost device
-// does not store it; it is sent again until it expires. Its label is the sender's name. The
-// sender's note goes into the remarks, where it cannot pass for somebody's name.
+// markEvent converts a mark to an ATAK spot marker. The marker has no <archive/> element, so
+// devices do not store it and a lost device does not keep it. Instead, the node sends the
+// marker again until it expires. Its label is the sender's name. The sender's note goes into
+// the remarks, where it cannot pass for somebody's name.
 func markEvent(v board.Voice, m Message) cot.Event {
 	at := m.Position
 	remarks := cot.E("remarks")

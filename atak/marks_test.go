@@ -98,7 +98,7 @@ func TestL03MarkExpires(t *testing.T) {
 
 // A session forgets the oldest marks behind a limit.
 func TestMarksAreBounded(t *testing.T) {
-	m := newMemory[mark]()
+	m := newRecentByID[mark]()
 	for i := range maxRemembered + 1 {
 		m.add(MessageID(rune(i+1)), mark{})
 	}

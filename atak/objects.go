@@ -11,7 +11,8 @@ import (
 	"outrider/atak/stream"
 )
 
-// dress prepares an object for clients; see board.Voice.Dress.
+// dress prepares a map object for clients: it adds this node's flow tag, which detects loops,
+// and gives an alert current times.
 func (env *environment) dress(it Item, e cot.Event) cot.Event {
 	return env.voice().Dress(it.onMap(), e)
 }
@@ -64,6 +65,7 @@ func missedSuffix(err error) string {
 	return ""
 }
 
+// putAll sends a map object to each recipient. If only some sends fail, the error is a partialError.
 func (us *userSession) putAll(ctx context.Context, c *client, e cot.Event, to []Person) error {
 	var failed partialError
 	for _, p := range to {

@@ -324,11 +324,11 @@ func TestAnEditComesAsAnotherChat(t *testing.T) {
 func TestAllChatRoomsIsEverybodyUnlessARoomHasThatTitle(t *testing.T) {
 	all, titled := Group{In: everybodyIn, Title: "Everybody", Inside: true, Everybody: true}, Group{In: "room:made", Title: allChat, Inside: true}
 	for want, groups := range map[ConversationID][]Group{all.In: {all}, titled.In: {all, titled}, "": {all, titled, titled}} {
-		if g, _ := standing(groups, allChat); g.In != want {
+		if g, _ := builtInChatGroup(groups, allChat); g.In != want {
 			t.Errorf("of %+v: %q", groups, g.In)
 		}
 	}
-	if _, err := standing([]Group{all}, "Cyan"); err == nil {
+	if _, err := builtInChatGroup([]Group{all}, "Cyan"); err == nil {
 		t.Error("a team's chat goes to everybody")
 	}
 }

@@ -77,24 +77,26 @@ func isOwnGroup(chat *cot.Element) bool {
 	return chat.Attr("parent") == groupsFolder || chat.Child("hierarchy") != nil
 }
 
-// ownGroup updates the network's group to follow a device's group, and returns it. said is true if
-// the chat has a text for the members.
+// ownGroup handles a chat in a group that was created on a device. It updates the corresponding
+// group of the network to match the chat's member list, and returns that group. hasText is true
+// if the chat has a text for the members.
 //
-// A device never accepts changes to a group that it created, and omits members that it no longer
-// sees. So absence from its list does not remove a member. A person who is new in the list is
-// added. A person who is addressed but not listed is being told of their removal, and is removed.
-func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
+// A device never accepts changes to a group that it created, and omits from its list the
+// members that it no longer sees. Absence from the list alone therefore does not remove a
+// member. A person who is new in the list is added. A person who is addressed but not listed is
+// being told of their removal, and is removed.
+func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e cot.Event) (to Person, hasText bool, err error) {
 	chat, text := e.Find("__chat"), e.Find("remarks").Text
 	l := listingOf(chat, device, dir.self.ID)
-	addressed, lost := dir.dests(ctx, e)
+	addressed, destErr := dir.dests(ctx, e)
 	var out []PersonID
 	for _, p := range addressed {
 		if p.ID != "" && p.ID != dir.self.ID && !slices.Contains(l.people, p.ID) {
 			out = append(out, p.ID)
 		}
 	}
-	if text == kickedText && lost != nil {
-		return to, false, lost
+	if text == kickedText && destErr != nil {
+		return to, false, destErr
 	}
 	g, err := dir.groupIndex.follow(ctx, l, listingContext{device: device, owner: chat.Attr("groupOwner") == "true", at: min(e.Time.UnixMilli(), dir.cfg.Now().UnixMilli()), out: out, kick: text == kickedText})
 	if err != nil {
@@ -103,12 +105,12 @@ func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e 
 	if l.others {
 		c.tellOncePerSend(&e, "In “"+g.Title+"” are contacts that are not of this network. The node carries nothing to them.")
 	}
-	said = len(out) == 0 && text != updatedText && text != kickedText
+	hasText = len(out) == 0 && text != updatedText && text != kickedText
 	unlisted := slices.DeleteFunc(slices.Clone(g.Members), func(p Person) bool { return p.ID == dir.self.ID || slices.Contains(l.people, p.ID) })
-	if names := namesOf(unlisted); said && names != "" {
+	if names := namesOf(unlisted); hasText && names != "" {
 		c.repeat("What you write in “" + g.Title + "” also goes to " + names + ", whom your device does not list. You can remove people in the web app.")
 	}
-	return g.address(), said, nil
+	return g.address(), hasText, nil
 }
 
 // A listingContext holds the facts about the chat event that carried a listing.
@@ -178,11 +180,12 @@ func (own madeGroup) changes(g Group, l listing, c listingContext) (do GroupChan
 	return do, now
 }
 
-// make creates the group for a listing. Repeated after a crash, it yields the same group.
+// make creates the group for a listing. If the call is repeated after a crash, it yields the
+// same group.
 func (r *groupIndex) make(ctx context.Context, l listing, own madeGroup) (in ConversationID, err error) {
-	r.made.naming.Lock() // or the group might be announced to the device under another uid first
+	r.made.naming.Lock() // without this lock, the group might be announced to the device before the device's own uid for it is recorded
 	defer r.made.naming.Unlock()
-	if own.In, err = r.user.MakeGroup(ctx, l.title, l.people, act("group", l.uid, Person{})); err != nil {
+	if own.In, err = r.user.MakeGroup(ctx, l.title, l.people, idempotencyKey("group", l.uid, Person{})); err != nil {
 		return "", err
 	}
 	r.stale.Store(true)
@@ -196,6 +199,7 @@ func (r *groupIndex) make(ctx context.Context, l listing, own madeGroup) (in Con
 	})
 }
 
+// current returns the present state of one of the user's groups.
 func (r *groupIndex) current(ctx context.Context, in ConversationID) (Group, error) {
 	groups, err := r.all(ctx)
 	if g, ok := findGroup(groups, in); ok || err != nil {

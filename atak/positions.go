@@ -34,7 +34,7 @@ type ownPosition struct {
 	device string // uid
 	at     Position
 	to     []Person // nil means the recipients in the settings
-	dirty  bool
+	dirty  bool     // the position has not been sent yet
 	sentAt time.Time
 	count  int // positions sent so far
 }
@@ -42,8 +42,9 @@ type ownPosition struct {
 // On a slow radio only one position in uidEvery carries the device's uid, which costs 64 bytes.
 const uidEvery = 8
 
-// handlePosition queues a device's own position for sending. If a device reports the positions of
-// other devices too, they are refused: each of those is shared by its own settings, or not at all.
+// handlePosition queues a device's own position for sending. If the device also reports other
+// devices' positions, those are refused: each device's own settings decide whether its position
+// is shared.
 func (us *userSession) handlePosition(ctx context.Context, c *client, e cot.Event) {
 	if uid, _, _ := c.identity(); uid != e.UID {
 		us.env.note(func(st *Stats) { st.Ignored++ })
@@ -127,7 +128,7 @@ func (ps *positionSender) sendDue(ctx context.Context, interval time.Duration) {
 	}
 	ps.mu.Unlock()
 	for _, own := range due {
-		if interval > ps.cfg.Interval { // or it would be stale before the next one is sent
+		if interval > ps.cfg.Interval { // extend its validity, or the position would be stale before the next one is sent
 			own.at.Span = min(max(own.at.Span, 2*interval), maxSpan)
 		}
 		if own.count%uidEvery != 0 && ps.radioInterval() > 0 {
@@ -190,7 +191,7 @@ func (ps *positionSender) audience(ctx context.Context) ([]Person, error) {
 	people = slices.DeleteFunc(people, func(p Person) bool {
 		return !p.Keys || !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
 	})
-	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message to the room of everybody serves all
+	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message to the room of all users replaces one message per person
 		all, err := ps.user.Everybody(ctx)
 		return []Person{{In: all}}, err
 	}

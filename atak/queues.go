@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// A mailbox is a bounded queue of messages from the node to a session or a client. It keeps only
-// the newest state of each message. At its limit of messages or text it drops new messages and sets
-// incomplete, and the reader must get them from the history.
+// A mailbox is a bounded queue of messages from the node to a session or a client. It keeps
+// only the newest state of each message. When it holds maxMailbox messages or maxText bytes of
+// text, it drops new messages and sets the flag "incomplete". The reader must then get the
+// dropped messages from the user's history.
 type mailbox struct {
 	ready      chan struct{}
 	incomplete atomic.Bool // a message was dropped
@@ -17,7 +18,7 @@ type mailbox struct {
 	mu    sync.Mutex
 	order []MessageID
 	by    map[MessageID]Message
-	text  int // bytes
+	text  int // bytes of text in the queued messages
 }
 
 const maxMailbox = 4096
@@ -61,7 +62,7 @@ type recentByID[T any] struct {
 	by    map[MessageID]T
 }
 
-func newMemory[T any]() *recentByID[T] { return &recentByID[T]{by: make(map[MessageID]T)} }
+func newRecentByID[T any]() *recentByID[T] { return &recentByID[T]{by: make(map[MessageID]T)} }
 
 // add stores v unless id is present, and reports whether it did.
 func (m *recentByID[T]) add(id MessageID, v T) bool {
@@ -95,12 +96,12 @@ func (m *recentByID[T]) change(id MessageID, edit func(v T, known bool) (T, bool
 	}
 }
 
-// drop deletes the entries for which over returns true, and returns their ids.
-func (m *recentByID[T]) drop(over func(T) bool) (out []MessageID) {
+// drop deletes the entries for which shouldDrop returns true, and returns their ids.
+func (m *recentByID[T]) drop(shouldDrop func(T) bool) (out []MessageID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.order = slices.DeleteFunc(m.order, func(id MessageID) bool {
-		if !over(m.by[id]) {
+		if !shouldDrop(m.by[id]) {
 			return false
 		}
 		delete(m.by, id)

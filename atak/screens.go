@@ -11,12 +11,13 @@ import (
 	"outrider/atak/stream"
 )
 
-// A screen adapts a client to package board.
+// A screen adapts a client to board.Screen, through which package board shows contacts and map
+// objects.
 type screen struct{ c *client }
 
-// A mapHost gives package board the user's items, contacts and clients.
+// A mapHost implements board.Session: it gives package board the user's items, contacts and clients.
 type mapHost struct {
-	gates      *atomic.Pointer[gates]
+	gates      *atomic.Pointer[gates] // the running feeds; holds nil if there are none
 	losses     *stream.Losses
 	user       User
 	self       Person
@@ -30,12 +31,17 @@ func (s screen) Tell(id, text string)     { s.c.tellAs(id, text) }
 func (s screen) Repeat(text string)       { s.c.repeat(text) }
 func (s screen) Pace(ctx context.Context) { s.c.pace(ctx) }
 
+// ShowConfirmed shows an event, and confirms id when the client is known to have received the
+// event. It skips the event while the client's map updates are paused.
 func (s screen) ShowConfirmed(id string, e cot.Event) {
 	if !s.c.deferIfHushed() {
 		s.c.sendThen(e, s.c.cursor.Expect(id))
 	}
 }
 
+// ShowStored shows an object that devices store across restarts, unless the device's cursor
+// (its record of deliveries) says that it has this version. A nil event only records the
+// version.
 func (s screen) ShowStored(uid, version string, e *cot.Event) {
 	c := s.c
 	key := "map/" + uid
@@ -51,6 +57,8 @@ func (s screen) ShowStored(uid, version string, e *cot.Event) {
 	}
 }
 
+// NameTrack records the device uid under which a person's track may be shown. While a feed
+// multicasts people's positions, tracks keep the bridge's uids, which that feed uses.
 func (m *mapHost) NameTrack(of PersonID, track, device string) {
 	if m.gates.Load().multicastsPeople() {
 		track = ""

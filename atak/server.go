@@ -25,7 +25,7 @@ import (
 type Server struct {
 	environment
 
-	refrain stream.Refrain // for notices to refused clients, which retry every 15 s
+	refrain stream.Refrain // gives repeated notices one message id; refused clients retry every 15 s
 
 	profiles servedProfiles
 
@@ -157,14 +157,14 @@ func (s *Server) oldTLS() {
 	s.log.Warn("atak: a client was refused: it does not support TLS 1.3; update it, or set atak.tls12")
 }
 
-// onOldTLS returns a copy of conf that calls old when a client offers no accepted version or, with
-// TLS 1.2, no accepted cipher.
-func onOldTLS(conf *tls.Config, old func()) *tls.Config {
+// onOldTLS returns a copy of conf that calls report when a client offers no accepted version
+// or, with TLS 1.2, no accepted cipher.
+func onOldTLS(conf *tls.Config, report func()) *tls.Config {
 	c := conf.Clone()
 	c.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		cipher := slices.ContainsFunc(h.CipherSuites, func(id uint16) bool { return slices.Contains(conf.CipherSuites, id) })
 		if !slices.Contains(h.SupportedVersions, tls.VersionTLS13) && !(cipher && slices.Contains(h.SupportedVersions, conf.MinVersion)) {
-			old()
+			report()
 		}
 		return nil, nil
 	}
@@ -207,8 +207,8 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	c.run(ctx, us)
 }
 
-// session returns the session of the user a certificate was issued for, and counts
-// the caller as a holder until it calls release.
+// session returns the session of the user for whom the connection's certificate was issued. The
+// caller holds the session open until it calls clients.release.
 func (s *Server) session(ctx context.Context, state tls.ConnectionState) (*userSession, error) {
 	if len(state.PeerCertificates) == 0 {
 		return nil, ErrRefused
@@ -229,7 +229,7 @@ func (s *Server) sessionOf(ctx context.Context, cred Credential) (*userSession, 
 		return nil, err
 	}
 	s.mu.Lock()
-	if drops != s.drops { // it may have been withdrawn just now, when there was no session to close
+	if drops != s.drops { // Drop ran meanwhile and found no session to close, so check the certificate again
 		s.mu.Unlock()
 		defer user.Close()
 		return s.sessionOf(ctx, cred)

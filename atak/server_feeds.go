@@ -19,7 +19,8 @@ import (
 	"outrider/atak/stream"
 )
 
-// Gates holds the callbacks, beyond Accounts, through which feeds consult the node.
+// Gates holds the callbacks, beyond Accounts, through which feeds consult the node. A feed
+// connects one of the network's groups to an outside source or consumer of CoT events.
 type Gates struct {
 	Gateway func() (Credential, error) // the gateway user's credential, or ErrNoGateway
 	Clear   func(ConversationID) bool  // whether a policy lets the group's content leave unencrypted
@@ -48,15 +49,16 @@ type gates struct {
 	Gates
 	env      *environment
 	sessions sessionSource
-	ids      *recentByID[MessageID] // the original ids of chats that rename changed, by user and new id
+	ids      *recentByID[MessageID] // the original ids of chats whose id the method rename changed, by user and new id
 
 	mu      sync.Mutex
-	outlets map[*feedGroup]bool
-	askers  map[*feed.Asker]bool
-	live    map[string]shown // by uid
+	outlets map[*feedGroup]bool  // the feeds that forward a group's traffic out of the network
+	askers  map[*feed.Asker]bool // callbacks that report whether a client has heard an event on its LAN
+	live    map[string]shown     // the newest position that was shown directly, by uid
 }
 
-// shown records the newest position that a feed has sent directly to the clients of a group's members.
+// A shown records the newest position that a feed has sent directly to the clients of a group's
+// members.
 type shown struct {
 	time, at time.Time // the event's time, and when it was shown
 	to       Group
@@ -78,7 +80,7 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	if err != nil || len(feeds) == 0 {
 		return err
 	}
-	g := &gates{Gates: with, env: &s.environment, sessions: s, ids: newMemory[MessageID](), outlets: map[*feedGroup]bool{}, askers: map[*feed.Asker]bool{}, live: map[string]shown{}}
+	g := &gates{Gates: with, env: &s.environment, sessions: s, ids: newRecentByID[MessageID](), outlets: map[*feedGroup]bool{}, askers: map[*feed.Asker]bool{}, live: map[string]shown{}}
 	s.gates.Store(g)
 	defer s.gates.Store(nil)
 	var all sync.WaitGroup
@@ -93,8 +95,10 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	return nil
 }
 
+// Gateway implements feed.Node. It gives access to a group in the gateway user's name. If hear
+// is not nil, it is called with the group's traffic.
 func (g *gates) Gateway(title string, hear func(feed.Word)) feed.Group {
-	gu := &feedGroup{gates: g, title: title, credential: g.Gates.Gateway, hear: hear, heard: newMemory[bool]()}
+	gu := &feedGroup{gates: g, title: title, credential: g.Gates.Gateway, hear: hear, heard: newRecentByID[bool]()}
 	if hear != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -103,10 +107,13 @@ func (g *gates) Gateway(title string, hear func(feed.Word)) feed.Group {
 	return gu
 }
 
+// Holder implements feed.Node. It gives access to a group in the name of the user whose
+// certificate a connection presented.
 func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
 	return &feedGroup{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
 }
 
+// Devices implements feed.Node. It maps the uid of each connected device to its user's uid.
 func (g *gates) Devices() map[string]string {
 	users := map[string]string{}
 	for _, us := range g.sessions.openSessions() {
@@ -119,6 +126,8 @@ func (g *gates) Devices() map[string]string {
 	return users
 }
 
+// Spare implements feed.Node. It registers a callback that reports whether a client has heard
+// an event on its LAN, and returns the function that unregisters the callback.
 func (g *gates) Spare(has feed.Asker) func() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -143,8 +152,8 @@ func (g *gates) has(c *client, e *cot.Event) bool {
 	return overtaken || g.heardOnLAN(c, e)
 }
 
-// multicastsPeople reports whether a feed may multicast people's positions on the LAN. Such a feed
-// uses the bridge's uids.
+// multicastsPeople reports whether a feed may multicast people's positions on the LAN. Such a
+// feed identifies people by the bridge's uids, not by their devices' own.
 func (g *gates) multicastsPeople() bool {
 	if g == nil {
 		return false
@@ -182,7 +191,8 @@ func (g *gates) rename(c *client, e *cot.Event, id string) {
 	e.UID = strings.TrimSuffix(e.UID, own) + id
 }
 
-// ownID returns the original id of a chat that rename changed, for a receipt.
+// ownID returns the original id of a chat whose id the method rename changed, so that a receipt
+// can be matched to its message. Any other id is returned unchanged.
 func (g *gates) ownID(c *client, id string) string {
 	if g == nil {
 		return id
@@ -250,14 +260,14 @@ type feedGroup struct {
 	*gates
 	title      string
 	credential func() (Credential, error)
-	hear       func(feed.Word)
-	heard      *recentByID[bool]
-	place      atomic.Pointer[place]
+	hear       func(feed.Word)       // receives the group's traffic; nil if the feed only brings events in
+	heard      *recentByID[bool]     // texts that were forwarded already
+	place      atomic.Pointer[place] // the user and group that find last resolved
 
-	opening sync.Mutex
+	opening sync.Mutex // guards the fields below
 	session *userSession
-	tried   time.Time
-	failed  error
+	tried   time.Time // time of the last attempt to open the session
+	failed  error     // error of that attempt
 	closed  bool
 }
 
@@ -266,8 +276,8 @@ type place struct {
 	in   ConversationID
 }
 
-// open returns the user's session. After a withdrawal the session must be reopened, which is tried
-// at most once a second.
+// open returns the user's session. When a certificate is withdrawn, the session ends and must
+// be reopened. After a failure, open tries again at most once a second.
 func (gu *feedGroup) open(ctx context.Context) (*userSession, error) {
 	gu.opening.Lock()
 	defer gu.opening.Unlock()
@@ -319,7 +329,7 @@ func (gu *feedGroup) find(ctx context.Context) (*userSession, Group, error) {
 	if err != nil {
 		return nil, Group{}, err
 	}
-	g, err := standing(groups, gu.title)
+	g, err := builtInChatGroup(groups, gu.title)
 	if err != nil || !g.MayWrite {
 		return nil, Group{}, errNoGroup // the title stays out of the log
 	}
@@ -327,11 +337,15 @@ func (gu *feedGroup) find(ctx context.Context) (*userSession, Group, error) {
 	return us, g, nil
 }
 
+// Look implements feed.Group. It returns the group's id, and whether a policy lets the group's
+// content leave unencrypted.
 func (gu *feedGroup) Look(ctx context.Context) (string, bool, error) {
 	_, g, err := gu.find(ctx)
 	return string(g.In), err == nil && gu.Clear(g.In), err
 }
 
+// Show implements feed.Group. It sends an event directly to this node's clients of the group's
+// members, as far as policies and channels allow. The event does not enter the mesh.
 func (gu *feedGroup) Show(ctx context.Context, e cot.Event) error {
 	own, g, err := gu.find(ctx)
 	if err != nil {
@@ -364,6 +378,7 @@ func (gu *feedGroup) Show(ctx context.Context, e cot.Event) error {
 	return nil
 }
 
+// Share implements feed.Group. It sends an event to the group through the mesh.
 func (gu *feedGroup) Share(ctx context.Context, e cot.Event) error {
 	us, g, err := gu.find(ctx)
 	if err != nil {
@@ -372,6 +387,8 @@ func (gu *feedGroup) Share(ctx context.Context, e cot.Event) error {
 	return us.board.Relay(ctx, g.In, e)
 }
 
+// Say implements feed.Group. It sends a text to the group. The parameter "once" is an
+// idempotency key.
 func (gu *feedGroup) Say(ctx context.Context, text, once string) error {
 	us, g, err := gu.find(ctx)
 	if err == nil {
@@ -380,6 +397,7 @@ func (gu *feedGroup) Say(ctx context.Context, text, once string) error {
 	return err
 }
 
+// Reason implements feed.Group. It returns the reason under which an error is counted.
 func (gu *feedGroup) Reason(err error) stream.Reason {
 	switch {
 	case errors.Is(err, ErrNoGateway):

@@ -23,35 +23,35 @@ type userSession struct {
 	env        *environment
 	user       User
 	self       Person
-	spool      *spool
+	spool      *spool // encrypted copies of the files that clients upload and download
 	groupIndex *groupIndex
 	registry   *registry
 
 	inbox   *mailbox      // messages from the node
 	changes *changes      // items from the node
 	over    chan struct{} // closed by shut
-	shut    func()
+	shut    func()        // ends the session
 
 	clients   *clientSet
 	directory *directory
 	positions *positionSender
 	receipts  *receiptTracker
-	marks     *markTracker
+	marks     *markTracker // positions that were sent once, as opposed to live ones
 	files     *fileHost
 	maps      *mapHost
 	people    *board.People
-	board     *board.Objects
+	board     *board.Objects // map objects and alerts
 }
 
 // A sessionCache holds the state that outlives a session, because devices reconnect. It holds no texts.
 type sessionCache struct {
-	states *recentByID[Message] // delivery state of recent outgoing messages; it may arrive before the send is recorded
+	states *recentByID[Message] // delivery state of recent outgoing messages; a state may arrive before its send is recorded
 	filed  *recentByID[bool]    // files that belong to a mission or to the server's list
 	hosts  *recentByID[string]  // the host name by which each device reaches the node, by its address
 }
 
 func newSessionCache() *sessionCache {
-	return &sessionCache{newMemory[Message](), newMemory[bool](), newMemory[string]()}
+	return &sessionCache{newRecentByID[Message](), newRecentByID[bool](), newRecentByID[string]()}
 }
 
 func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *registry, cache *sessionCache) *userSession {
@@ -69,7 +69,7 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 		clients: clients, directory: dir, maps: host, people: people, board: objects,
 		positions: &positionSender{cfg: &env.cfg, losses: &env.losses, user: u, self: self, groupIndex: groups, clients: clients, ready: make(chan struct{}, 1)},
 		receipts:  &receiptTracker{losses: &env.losses, user: u, registry: reg, clients: clients, states: cache.states},
-		marks:     &markTracker{voice: env.voice(), clients: clients, shown: newMemory[mark]()},
+		marks:     &markTracker{voice: env.voice(), clients: clients, shown: newRecentByID[mark]()},
 		files: &fileHost{
 			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, groupIndex: groups, registry: reg,
 			clients: clients, directory: dir, board: objects, spool: sp, filed: cache.filed, hosts: cache.hosts, addrs: env.listenAddrs,
@@ -144,13 +144,14 @@ func (us *userSession) update(ctx context.Context, m Message) {
 	}
 }
 
-// welcome sends a new client the marks, everybody's positions, the contacts and the map objects.
+// welcome sends a new client the marks (positions that were sent once), everybody's live
+// positions, the contacts and the map objects.
 func (us *userSession) welcome(ctx context.Context, c *client) {
 	list, err := us.user.Positions(ctx, maxMarks)
 	if err != nil {
 		us.env.log.Warn("atak: read positions", "err", err)
 	}
-	later := func(m Message) int { // the device that was a person's contact sorts first, to get their first track again
+	later := func(m Message) int { // the device that clients know as a person's contact sorts first, so that it becomes that person's first track again
 		if m.Position.UID == us.registry.uids.Shown(uidOf(m.Peer.ID)) {
 			return 0
 		}
@@ -182,7 +183,7 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 	if e.Find("_flow-tags_").Attr(us.env.tag) != "" {
 		return // a loop: the event has passed through this node before
 	}
-	news := c.identify(speaker(&e))
+	news := c.identify(senderOf(&e))
 	if isOwn(&e) {
 		c.joinTeam(&e)
 	}
@@ -190,7 +191,7 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 		us.named(ctx, c)
 	}
 	if !isOwn(&e) && e.Type != "t-x-takp-q" {
-		c.greeting.await() // it also loads the callsigns that the event may address
+		c.greeting.await() // the greeting (the initial contacts and map) also loads the callsigns that the event may address
 	}
 	if us.toOwn(ctx, c, &e) {
 		return
@@ -244,9 +245,9 @@ func (us *userSession) refuseUnsupported(c *client, e *cot.Event) {
 	c.repeat(text)
 }
 
-// act returns the idempotency key for sending an event to one recipient, so that a repeated event
+// idempotencyKey returns the key for sending an event to one recipient, so that a repeated event
 // is sent only once.
-func act(kind, uid string, to Person) string {
+func idempotencyKey(kind, uid string, to Person) string {
 	whom := string(to.ID)
 	if whom == "" {
 		whom = string(to.In)

@@ -14,14 +14,15 @@ import (
 )
 
 type (
-	spool = depot.Spool
-	entry = depot.Entry
+	spool = depot.Spool // a user's encrypted store of the files that clients upload and download
+	entry = depot.Entry // a file in a spool
 )
 
-// An earlierKeys is a User that has had other spool keys before.
+// earlierKeys is implemented by a User whose spool key has changed, and returns the previous keys.
 type earlierKeys interface{ EarlierSpoolKeys() [][32]byte }
 
-// A messageKeys is a User that has a key for each message with a file; see depot.Spool.MessageKey.
+// messageKeys is implemented by a User that has a separate key for each message with a file;
+// see depot.Spool.MessageKey.
 type messageKeys interface {
 	MessageKey(id string) ([32]byte, error)
 }
@@ -79,6 +80,7 @@ type Track struct {
 	Points []geo.Point
 }
 
+// heldOf describes a message's file for package depot.
 func heldOf(m Message) depot.Held {
 	return depot.Held{ID: string(m.ID), Name: m.File.Name, Type: m.File.MediaType, Size: m.File.Size, Sender: m.Peer.Name}
 }
@@ -110,8 +112,9 @@ func (h *fileHost) OpenFile(ctx context.Context, id string) (io.ReadCloser, erro
 	return h.user.OpenFile(ctx, MessageID(id))
 }
 
-// Tracks returns the tracks of the person with the given uid, or all tracks if it is empty. Any of
-// the person's uids matches, and for the user so does that of a connected device.
+// Tracks returns the tracks of the person with the given uid, or all tracks if uid is empty. A
+// person is matched by any of their uids. The user is also matched by the uid of one of their
+// connected devices.
 func (h *fileHost) Tracks(ctx context.Context, uid string, span mission.Span) (out []geo.Feature, err error) {
 	u, ok := h.user.(Tracker)
 	if !ok {

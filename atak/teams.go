@@ -21,23 +21,23 @@ var teams = []string{
 // defaultTeam is the team of a client that has chosen none.
 const defaultTeam = "Cyan"
 
-// keptTitle returns the title of the group that the bridge manages for a team. Nobody would choose
-// it by chance.
-func keptTitle(colour string) string { return colour + " (TAK team)" }
+// managedTeamTitle returns the title of the group that the bridge manages for a team. A user is
+// unlikely to choose that title by chance.
+func managedTeamTitle(colour string) string { return colour + " (TAK team)" }
 
-// kept returns the groups that the bridge manages for a team, sorted by id. During a partition each
+// managedTeamGroups returns the groups that the bridge manages for a team, sorted by id. During a partition each
 // side may have created one; all nodes continue with the first.
-func kept(groups []Group, colour string) []Group {
-	list := slices.DeleteFunc(called(groups, keptTitle(colour)), func(g Group) bool { return !g.Equals })
+func managedTeamGroups(groups []Group, colour string) []Group {
+	list := slices.DeleteFunc(groupsTitled(groups, managedTeamTitle(colour)), func(g Group) bool { return !g.Equals })
 	slices.SortFunc(list, func(a, b Group) int { return cmp.Compare(a.In, b.In) })
 	return list
 }
 
 // teamGroup returns the group in which the user writes to a team, or the zero Group.
 func teamGroup(groups []Group, colour string) (g Group) {
-	if len(called(groups, colour)) > 0 {
-		g, _ = standing(groups, colour)
-	} else if list := kept(groups, colour); len(list) > 0 {
+	if len(groupsTitled(groups, colour)) > 0 {
+		g, _ = builtInChatGroup(groups, colour)
+	} else if list := managedTeamGroups(groups, colour); len(list) > 0 {
 		g = list[0]
 	}
 	return g
@@ -45,7 +45,7 @@ func teamGroup(groups []Group, colour string) (g Group) {
 
 // teamChat returns colour if g's messages belong in that team's chat, and "" otherwise.
 func teamChat(groups []Group, g Group, colour string) string {
-	if g.Equals && g.Title == keptTitle(colour) && len(called(groups, colour)) == 0 {
+	if g.Equals && g.Title == managedTeamTitle(colour) && len(groupsTitled(groups, colour)) == 0 {
 		return colour
 	}
 	return titled(groups, g, colour)
@@ -75,8 +75,8 @@ func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Per
 	if err != nil {
 		return Person{}, err
 	}
-	if len(called(groups, colour)) > 0 || !slices.Contains(teams, colour) {
-		g, err := standing(groups, colour)
+	if len(groupsTitled(groups, colour)) > 0 || !slices.Contains(teams, colour) {
+		g, err := builtInChatGroup(groups, colour)
 		return g.address(), err
 	}
 	people, err := contactsOf(ctx, dir.user, dir.self)
@@ -96,18 +96,19 @@ func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Per
 	if len(mates) == 0 {
 		return Person{}, addressError("nobody else is known to be in team " + colour)
 	}
-	for _, g := range kept(groups, colour) {
+	for _, g := range managedTeamGroups(groups, colour) {
 		if fits, err := r.fit(ctx, g, mates, others); fits || err != nil {
 			return g.address(), err
 		}
 	}
 	defer r.stale.Store(true)
-	in, err := r.user.MakeGroup(ctx, keptTitle(colour), mates, act("team", e.UID, Person{}))
-	return Person{In: in, Name: keptTitle(colour)}, err
+	in, err := r.user.MakeGroup(ctx, managedTeamTitle(colour), mates, idempotencyKey("team", e.UID, Person{}))
+	return Person{In: in, Name: managedTeamTitle(colour)}, err
 }
 
-// fit adds the mates to a group and removes the others, and reports whether it could. The change
-// may be forbidden, because nobody can remove a group's creator. The user then leaves the group.
+// fit adds the people in mates to a group and removes those in others, and reports whether it
+// succeeded. The change may be forbidden, because nobody can remove a group's creator. In that
+// case the user leaves the group.
 func (r *groupIndex) fit(ctx context.Context, g Group, mates, others []PersonID) (bool, error) {
 	do := GroupChange{
 		Add:    slices.DeleteFunc(slices.Clone(mates), g.has),

@@ -66,7 +66,7 @@ func TestWhoNamesNoTeam(t *testing.T) {
 	s := section{t: t, a: a, c: &device{node: n[2]}}
 	b.join("Red", a)
 	a.toTeam(defaultTeam, "cyan")
-	in := b.make(keptTitle("Red"), carol)
+	in := b.make(managedTeamTitle("Red"), carol)
 	b.wait("carol in red", func(e cot.Event) bool { return e.UID == uidOf(carol) && e.Find("__group").Attr("name") == "Red" })
 	b.toTeam("Red", "red")
 	s.want("Cyan (TAK team)[alpha carol] Red (TAK team)[bravo carol]", "cyan", "red")
@@ -76,7 +76,7 @@ func TestWhoNamesNoTeam(t *testing.T) {
 
 func TestTeamsMadeApartBecomeOne(t *testing.T) {
 	kept := func(in ConversationID, equals bool) Group {
-		return Group{In: in, Title: keptTitle("Red"), Inside: true, Equals: equals}
+		return Group{In: in, Title: managedTeamTitle("Red"), Inside: true, Equals: equals}
 	}
 	groups := []Group{kept("room:c", true), kept("room:a", false), kept("room:b", true)}
 	if g := teamGroup(groups, "Red"); g.In != "room:b" || teamChat(groups, groups[0], "Red") != "Red" || teamChat(groups, groups[1], "Red") != "" {

@@ -26,10 +26,10 @@ const (
 // An alert is an active emergency alert.
 type alert struct {
 	Item
-	told int // the progress last reported to the user, plus one
+	told int // the progress value last reported to the user, plus one; 0 if none was reported
 }
 
-// progress rises with each node and each phone that gets an alert.
+// progress returns a number that rises with each node and each phone that gets an alert.
 func (it Item) progress() int { return 2*len(it.Reached) + len(it.AtNode) }
 
 // alertChanged reports whether an alert that a client repeats has changed enough to be sent again.
@@ -39,8 +39,8 @@ func alertChanged(was, e *cot.Event, age time.Duration) bool {
 	return e.Type != was.Type || age >= alertResendTime && math.Hypot(north, east)*metresPerDegree > alertResendMetres
 }
 
-// raised returns an alert with current times. It links to the user who raised it, whatever their
-// device claims.
+// raised returns an alert's event with current times. The event links to the user who raised
+// the alert, whatever link that user's device gave.
 func (v Voice) raised(it Item, e cot.Event) cot.Event {
 	e.Time = v.Now().UTC().Truncate(time.Millisecond)
 	e.Start = e.Time
@@ -68,8 +68,8 @@ func (v Voice) cancelled(it Item) cot.Event {
 	return v.Event(it.Key, object.Cancel, "h-e", alertStaleTime, authorLink(it), words)
 }
 
-// noteAlert updates the table of active alerts with the current item of a uid. It reports whether
-// the item is an alert that the clients already have. The caller holds mu.
+// noteAlert updates the table of active alerts with the current item of a uid. It reports
+// whether the item is an alert that the clients already have. The caller holds mu.
 func (o *Objects) noteAlert(it Item) (known bool) {
 	a := o.alerts[it.Key]
 	if !it.Personal || it.Deleted {
@@ -98,6 +98,7 @@ func (o *Objects) confirm(a *alert) {
 	}
 }
 
+// tell shows on the given clients whom the user's alert has reached.
 func (a *alert) tell(to ...Screen) {
 	const named = 10
 	n := len(a.Reached)
@@ -157,8 +158,9 @@ func (o *Objects) repeatAlerts() {
 // ErrOthers is returned for an attempt to cancel another user's alert.
 var ErrOthers = errors.New("only the user who raised an alert can cancel it")
 
-// Cancel ends one of the user's alerts. done is false if it was cancelled already. An unknown alert
-// is cancelled too: it may have been raised at another node and still be in transit.
+// Cancel ends one of the user's alerts. The result is false if the alert was cancelled already.
+// An unknown alert is cancelled too, because it may have been raised at another node and still
+// be in transit.
 func (o *Objects) Cancel(ctx context.Context, uid string) (done bool, err error) {
 	items, err := o.Desk.Items(ctx, uid)
 	others := slices.ContainsFunc(items, func(it Item) bool { return it.Personal && !it.Mine && !it.Deleted })

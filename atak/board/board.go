@@ -56,7 +56,8 @@ type Session interface {
 	Put(context.Context, Draft) error
 	// Hears reports whether a conversation's channel is on.
 	Hears(context.Context, ConversationID) bool
-	// Lost counts a moving object that could not be sent, and notifies from, which may be nil.
+	// Lost counts a moving object that could not be sent, and notifies the client that sent it,
+	// which may be nil.
 	Lost(from Screen, e *cot.Event, why error)
 }
 
@@ -76,11 +77,11 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// Event returns an event with the current time and no location, which goes stale after holds.
-func (v Voice) Event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
+// Event returns an event with the current time and no location, which goes stale after lifetime.
+func (v Voice) Event(uid, kind, how string, lifetime time.Duration, detail ...cot.Element) cot.Event {
 	now := v.Now().UTC().Truncate(time.Millisecond)
 	detail = append(detail, cot.E("_flow-tags_", v.Tag, now.Format(time.RFC3339)))
-	return cot.Event{UID: uid, Type: kind, How: how, Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
+	return cot.Event{UID: uid, Type: kind, How: how, Time: now, Start: now, Stale: now.Add(lifetime), Point: cot.NoPoint, Detail: detail}
 }
 
 // Deletion is the type of the event that removes an object from a map.

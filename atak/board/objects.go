@@ -51,10 +51,10 @@ type Objects struct {
 	Config
 
 	mu       sync.Mutex
-	origins  map[string]origin          // by uid
+	origins  map[string]origin          // the client that sent each object, by uid
 	news     map[Screen]map[string]bool // uids that changed while Furnish was running for a client
-	alerts   map[string]*alert
-	repeated time.Time
+	alerts   map[string]*alert          // active alerts, by uid
+	repeated time.Time                  // when the alerts were last repeated
 	waiting  map[objectKey]pendingEvent // the newest state of objects that move more often than Interval
 }
 
@@ -87,7 +87,9 @@ const (
 	maxWaiting    = 2000             // objects that the rate limit may delay at once
 )
 
-// pick chooses which of the items of one uid to show. If event is nil, best is a deletion or zero.
+// pick chooses which of the items of one uid to show, and returns that item and its decoded
+// event. If no item has a valid event, the event is nil and the item is the latest deletion, or
+// zero.
 func pick(items []Item) (best Item, event *cot.Event) {
 	for _, it := range items {
 		e, err := object.Unpack(it.Key, it.Body)
@@ -132,7 +134,8 @@ func (o *Objects) Events(ctx context.Context) (out []cot.Event, err error) {
 	return out, err
 }
 
-// Dress prepares an object for clients: it adds this node's flow tag, and renews an alert.
+// Dress prepares an object for clients. It adds this node's flow tag, by which the node
+// recognises an event that loops back, and gives an alert current times.
 func (v Voice) Dress(it Item, e cot.Event) cot.Event {
 	if it.Personal {
 		e = v.raised(it, e)
@@ -182,7 +185,8 @@ type confirmingScreen interface {
 	ShowConfirmed(id string, e cot.Event)
 }
 
-// showItem is like showObject, but objects that clients store across restarts are sent only once.
+// showItem is like showObject, but objects that clients store across restarts are sent only
+// once. isOrigin means that this client sent the object, and needs no copy.
 func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 	s, stores := c.(storingScreen)
 	confirming, confirms := c.(confirmingScreen)
@@ -275,8 +279,8 @@ func (o *Objects) Furnish(ctx context.Context, c Screen) {
 }
 
 // Relay sends an event or deletion that came from a feed rather than from one of the user's
-// clients. An empty to means everybody. Each uid, except a call for help, is sent at most once per
-// Interval.
+// clients. An empty conversation id means everybody. Each uid, except a call for help, is sent
+// at most once per Interval.
 func (o *Objects) Relay(ctx context.Context, to ConversationID, e cot.Event) error {
 	switch {
 	case e.Type == Deletion:
@@ -287,9 +291,9 @@ func (o *Objects) Relay(ctx context.Context, to ConversationID, e cot.Event) err
 	return o.Put(ctx, nil, to, e, !object.IsCall(e.Type))
 }
 
-// Put stores an event as an item, unless it is a duplicate. If moves is true, the event is delayed
-// until Interval has passed since the previous version.
-func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot.Event, moves bool) error {
+// Put stores an event as an item, unless it is a duplicate. If isMoving is true, the event is
+// delayed until Interval has passed since the previous version.
+func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot.Event, isMoving bool) error {
 	body, err := object.Pack(e)
 	if err != nil {
 		return err
@@ -308,9 +312,9 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 	delete(o.waiting, objectKey{e.UID, to})
 	switch {
 	case was == nil || old.Failed && !draft.Alert:
-	case draft.Alert && !alertChanged(was, &e, age), object.Same(*was, e) && (age < duplicateTime || moves && age < was.Span()/2):
+	case draft.Alert && !alertChanged(was, &e, age), object.Same(*was, e) && (age < duplicateTime || isMoving && age < was.Span()/2):
 		body = nil
-	case moves && age < o.Interval && len(o.waiting) < maxWaiting:
+	case isMoving && age < o.Interval && len(o.waiting) < maxWaiting:
 		o.waiting[objectKey{e.UID, to}] = pendingEvent{e, from, old.Changed.Add(o.Interval)}
 		body = nil
 	}
@@ -342,8 +346,8 @@ func (o *Objects) Tick(ctx context.Context) {
 	}
 }
 
-// Erase deletes an object in the given conversations, or in all if to is nil. It sends nothing for
-// an object that was never shared.
+// Erase deletes an object in the given conversations, or in all conversations if the list is
+// nil. It sends nothing for an object that was never shared.
 func (o *Objects) Erase(ctx context.Context, from Screen, uid string, to []ConversationID) error {
 	if uid == "" {
 		return fmt.Errorf("%w: it names nothing to delete", object.ErrInvalid)

@@ -16,8 +16,8 @@ import (
 
 // Times and limits of how people are shown.
 const (
-	goneTime       = 5 * time.Minute  // how long a stale track stays; ATAK itself then drops it, and its contact too
-	contactTime    = 24 * time.Hour   // lifetime of a contact without a position, which is renewed hourly
+	goneTime       = 5 * time.Minute  // how long a stale track stays; after this time ATAK itself drops the track and its contact
+	contactTime    = 24 * time.Hour   // lifetime of a contact without a position; such contacts are renewed hourly
 	DefaultSpan    = 75 * time.Second // until a position goes stale if its sender gave no span, as with ATAK's own
 	maxTransitTime = 24 * time.Hour   // the longest time that a position may take through the mesh
 	maxTracks      = 16               // per person
@@ -51,7 +51,7 @@ type People struct {
 	Config
 
 	mu     sync.Mutex
-	listed map[PersonID]Person
+	listed map[PersonID]Person // the people who are shown as contacts
 	tracks map[PersonID]*[maxTracks]*track
 	teams  map[PersonID]string // the team of each person's first track when it was removed
 }
@@ -89,8 +89,9 @@ func (ps *People) Teams(id PersonID) (colours []string) {
 	return slices.DeleteFunc(colours, func(s string) bool { return s == "" })
 }
 
-// note records a position, unless a newer one of the same device is known. It returns the track's
-// number, which is negative if the person has too many tracks, and whether the position was new.
+// note records a position, unless a newer one of the same device is known. It returns the
+// track's number, and whether the position was new. The number is negative if the person has
+// too many tracks.
 func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time) (n int, news bool) {
 	id := p.ID
 	if ps.tracks[id] == nil {
@@ -198,8 +199,9 @@ func (v Voice) Track(p Person, n int, team string, at Position) cot.Event {
 
 func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// contact returns the event for a person without a position, in the form that ATAK sends without a
-// fix. It is backdated, so that even a position that was long in transit is newer.
+// contact returns the event for a person without a position, in the form that ATAK sends when
+// it has no GPS fix. The event is backdated, so that any real position is newer and replaces
+// it, even one that was long in transit.
 func (v Voice) contact(p Person, team string) cot.Event {
 	e := v.person(p, 0, team, Position{How: "h-g-i-g-o", Span: contactTime})
 	if back := e.Time.Add(-maxTransitTime); back.Unix() > 0 {
@@ -208,8 +210,8 @@ func (v Voice) contact(p Person, team string) cot.Event {
 	return e
 }
 
-// Moved shows a position on all screens if it is new. newcomer, which may be nil, gets the track's
-// newest position in any case.
+// Moved shows a position on all clients if it is new. The client "newcomer", which may be nil,
+// gets the track's newest position even if this one is not new.
 func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Screen) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 // mesh/envelope/ENVELOPE.md, section 15.
 const compactVersion = 1
 
-// The first byte of a value selects its form. A smaller byte is an index into words.
+// The first byte of a value selects its form. A byte below asText is an index into the
+// dictionary "words".
 const (
 	asText          = 0xf0 + iota // length, bytes
 	asBackReference               // index of an earlier value
@@ -24,7 +25,7 @@ const (
 	asHex                         // length, bytes
 	asTime                        // ms from the event's time
 	asPrefixed                    // index of a word, then the rest as a value
-	asNumbers                     // +0, +1, +2 for 1 to 3 decimals, each as its decimal places and its digits
+	asNumbers                     // +0, +1 or +2 for 1 to 3 comma-separated numbers, each as its count of decimal places and its digits
 )
 
 // Compact returns the event in the compact form. It omits the uid, which the caller stores as the
@@ -42,8 +43,8 @@ func (e *Event) Compact() []byte {
 
 type compactEncoder struct {
 	b      []byte
-	at     int64
-	before map[string]int
+	at     int64          // the event's time in Unix ms, to which other times are relative
+	before map[string]int // index of each value written so far, for back references
 }
 
 func (w *compactEncoder) count(n int) { w.b = binary.AppendUvarint(w.b, uint64(n)) }
@@ -114,6 +115,8 @@ func uuid(b []byte) string {
 // maxPlaces limits the digits after the decimal point.
 const maxPlaces = 24
 
+// appendNumbers encodes s in the form asNumbers. It returns false unless s is 1 to 3
+// comma-separated numbers that decode to exactly the same text.
 func appendNumbers(b []byte, s string) ([]byte, bool) {
 	parts := strings.SplitN(s, ",", 3)
 	b = append(b, asNumbers+byte(len(parts)-1))
@@ -164,12 +167,13 @@ func ParseCompact(uid string, b []byte) (Event, error) {
 
 func stamp(ms int64) string { return time.UnixMilli(ms).UTC().Format(timeLayout) }
 
-// A compactDecoder reads the compact form. After an error it sets bad and returns only zero values.
+// A compactDecoder reads the compact form. After an error it sets the field "bad" and returns
+// only zero values.
 type compactDecoder struct {
 	b      []byte
-	at     int64
-	before []string
-	size   int // of all values so far
+	at     int64    // the event's time in Unix ms, to which other times are relative
+	before []string // the values read so far, for back references
+	size   int      // bytes of all values so far
 	bad    bool
 }
 

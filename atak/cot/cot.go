@@ -32,8 +32,8 @@ const (
 	MaxID       = 512 // bytes of uid, type, how and callsigns
 )
 
-// Unknown is the value of a point's height or error that is not known. The protobuf form and the
-// version negotiation write six nines instead, so every value from there up means unknown.
+// Unknown is the value of a point's height or error that is not known. The protobuf form and
+// the version negotiation write 999999 instead, so every value of 999999 or more means unknown.
 const (
 	Unknown        = 9999999.0
 	unknownFrom    = 999999.0
@@ -144,9 +144,9 @@ func (e Element) With(children ...Element) Element {
 // Callsign returns the callsign of the event's <contact>, or "" if it has none.
 func (e *Event) Callsign() string { return e.Find("contact").Attr("callsign") }
 
-// Dests returns the callsigns and uids that an event is addressed to. An event without any address
-// is for everybody. other is true if it also has another kind of address, such as a group or a
-// mission.
+// Dests returns the callsigns and uids that an event is addressed to. An event without any
+// address is for everybody. The last result is true if the event has another kind of address,
+// such as a group or a mission.
 func (e *Event) Dests() (callsigns, uids []string, other bool) {
 	marti := e.Find("marti")
 	if marti == nil {

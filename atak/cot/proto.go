@@ -98,9 +98,9 @@ type value struct {
 	bytes []byte // not nil: a length-delimited field
 }
 
-// fields calls each for every field of a message. Each length is checked against the input before
-// it is used.
-func fields(b []byte, each func(protowire.Number, value) error) error {
+// fields calls visit for every field of a message. Each length is checked against the input
+// before it is used.
+func fields(b []byte, visit func(protowire.Number, value) error) error {
 	for count := 0; len(b) > 0; count++ {
 		num, wire, n := protowire.ConsumeTag(b)
 		if n < 0 || count > MaxElements {
@@ -125,7 +125,7 @@ func fields(b []byte, each func(protowire.Number, value) error) error {
 			return malformed("a protobuf field is cut off")
 		}
 		b = b[n:]
-		if err := each(num, v); err != nil {
+		if err := visit(num, v); err != nil {
 			return err
 		}
 	}
@@ -337,8 +337,8 @@ func (e *Event) occursOnce(name string) bool {
 	return n == 1
 }
 
-// typed encodes an element as its protobuf message. ok is false if it has none, or part of it would
-// be lost.
+// typed encodes an element as its protobuf message. ok is false if the element has no such
+// message, or if the message cannot hold all of the element.
 func (e *Element) typed() (num protowire.Number, msg []byte, ok bool) {
 	for n, t := range typed {
 		if t.element == e.Name {
@@ -373,7 +373,7 @@ func (e *Element) typedAs(list []typedField) (msg []byte, ok bool) {
 		switch f.kind {
 		case text:
 			if v == "" && !f.required {
-				return nil, false // proto3 cannot distinguish it from an absent one
+				return nil, false // proto3 cannot distinguish an empty string from an absent field
 			}
 			msg = appendText(msg, n, v)
 		case uint:

@@ -67,7 +67,7 @@ type parser struct {
 	d     *xml.Decoder
 	root  *Element
 	open  []*Element // from the root inwards
-	count int
+	count int        // elements, attributes and pieces of text so far
 }
 
 func (p *parser) token(t xml.Token) error {

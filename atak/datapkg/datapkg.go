@@ -45,7 +45,7 @@ var ErrUnsafe = errors.New("datapkg: refused")
 // Errors for files that are not packages. Both wrap ErrUnsafe.
 var (
 	ErrNoZip      = refused("it is not a zip file")
-	ErrNoManifest = refused("it has no valid " + ManifestName) // but it is safe: ATAK imports all its files
+	ErrNoManifest = refused("it has no valid " + ManifestName) // such a zip file is safe to unpack: ATAK imports all its files
 )
 
 // A Manifest is a package's identity and table of contents.
@@ -80,9 +80,10 @@ type entryXML struct {
 	Params []paramXML `xml:"Parameter"`
 }
 
-// Check reads a package from end to end and returns its manifest. Its work is
-// bounded by size and MaxInflated. The error wraps ErrUnsafe and says what is
-// wrong, unless reading r itself failed. With ErrNoManifest, the manifest lists all files.
+// Check reads a package from end to end and returns its manifest. Its work is bounded by the
+// file's size and MaxInflated. The error wraps ErrUnsafe and says what is wrong, unless reading
+// r itself failed. If the error is ErrNoManifest, the returned Manifest lists all files of the
+// zip.
 func Check(r io.ReaderAt, size int64) (Manifest, error) {
 	defer memory.Job(checkMemory(r, size))()
 	z, err := openZip(r, size)
@@ -160,7 +161,8 @@ func namesParent(name string) bool {
 	return false
 }
 
-// inflate reads one entry to its end, which verifies its length and checksum, and charges it to budget.
+// inflate reads one entry to its end, which verifies the entry's length and checksum, and
+// subtracts the inflated size from the budget.
 func inflate(f *zip.File, budget *int64) error {
 	if strings.HasSuffix(f.Name, "/") && f.UncompressedSize64 == 0 {
 		return nil

@@ -25,12 +25,13 @@ const (
 // A Photo is the image and the marker that Unwrap finds in a quick picture.
 type Photo struct {
 	Name, MediaType string
-	entry           string
-	marker          []byte
+	entry           string // the photo's path in the package
+	marker          []byte // the marker as XML
 }
 
 var photoTypes = map[string]string{".jpg": "image/jpeg", ".jpeg": "image/jpeg", ".png": "image/png"}
 
+// quickMarker parses an event, and reports whether it is a quick picture's marker.
 func quickMarker(b []byte) (cot.Event, bool) {
 	e, err := cot.ParseXML(b)
 	return e, err == nil && e.Type == "b-i-x-i"
@@ -81,16 +82,16 @@ func markerOf(r io.ReaderAt, size int64) (marker []byte, end int64) {
 	return b[len(b)-n:], size - int64(n+tailSize)
 }
 
-// Wrap writes a package that holds one file, so that clients can import it. A photo that was a
-// quick picture becomes one again.
+// Wrap writes a package that holds one file, so that clients can import the file. If the file
+// is a photo with an appended marker, the package is a quick picture again.
 func Wrap(w io.Writer, uid, name string, r io.ReaderAt, size int64) error {
 	p := NewWriter(w)
 	var err error
-	var of string
+	var markerUID string
 	marker, end := markerOf(r, size)
 	if e, ok := quickMarker(marker); ok {
-		of, size = e.UID, end
-		err = p.Add("marker.cot", of, bytes.NewReader(e.XML()))
+		markerUID, size = e.UID, end
+		err = p.Add("marker.cot", markerUID, bytes.NewReader(e.XML()))
 	}
-	return errors.Join(err, p.Add(name, of, io.NewSectionReader(r, 0, size)), p.Close(Manifest{UID: uid, Name: FileName(name)}))
+	return errors.Join(err, p.Add(name, markerUID, io.NewSectionReader(r, 0, size)), p.Close(Manifest{UID: uid, Name: FileName(name)}))
 }

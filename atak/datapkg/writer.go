@@ -24,8 +24,9 @@ type Writer struct {
 // NewWriter begins a package.
 func NewWriter(w io.Writer) *Writer {
 	z := zip.NewWriter(w)
-	// The client is nearby, so nothing is compressed. But Android's readers need the deflate format
-	// for an entry whose size follows its data.
+	// The client is on a local network, so the data is not compressed. It is still written in
+	// the deflate format, which Android's readers need for an entry whose size follows its
+	// data.
 	z.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) { return flate.NewWriter(w, flate.NoCompression) })
 	return &Writer{z: z}
 }
@@ -77,9 +78,9 @@ func FileName(name string) string {
 	return name
 }
 
-// Each calls do for every file that a package's manifest lists and does not ignore. m must be the
-// result of Check.
-func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) error) error {
+// Each calls visit for every file that a package's manifest lists and does not ignore. m must
+// be the result of Check.
+func Each(r io.ReaderAt, size int64, m Manifest, visit func(e Entry, r io.Reader) error) error {
 	release := memory.Job(8 * size)
 	defer release()
 	z, err := openZip(r, size)
@@ -100,13 +101,13 @@ func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) e
 		}
 	}
 	z.File = nil
-	release() // do may wait for memory itself
+	release() // released first, because visit may itself wait for the memory budget
 	for i, f := range files {
 		body, err := f.Open()
 		if err != nil {
 			return refused("an entry is damaged")
 		}
-		if err := errors.Join(do(entries[i], body), body.Close()); err != nil {
+		if err := errors.Join(visit(entries[i], body), body.Close()); err != nil {
 			return err
 		}
 	}

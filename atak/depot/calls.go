@@ -34,7 +34,8 @@ func urlOf(r *http.Request, f Entry) string {
 	return "https://" + r.Host + "/Marti/sync/content?hash=" + f.Hash
 }
 
-// missionUpload stores a data package. It responds once the package is durable.
+// missionUpload stores a data package in the spool, the user's encrypted file store. It
+// responds when the package is durable.
 func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
 	f, err := h.storeUploadAndReport(w, r, param(r, "filename"), param(r, "hash"), true)
 	if err == nil && param(r, "tool") == "public" {
@@ -64,8 +65,9 @@ func (h Depot) storeUploadAndReport(w http.ResponseWriter, r *http.Request, name
 	return f, err
 }
 
-// storeUpload stores the body of a request, which is either raw or a multipart form. A file that
-// is, or must be, a data package is checked.
+// storeUpload stores the body of a request, which is either raw or a multipart form. If
+// isPackage is true, or the name or type is that of a zip file, it also checks that the file is
+// safe to unpack.
 func (h Depot) storeUpload(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
 	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // strip any directories
 	if name == "." || name == "/" || name == ".." || len(name) > maxFileName || !utf8.ValidString(name) {
@@ -163,7 +165,7 @@ func (b bodyReader) Read(p []byte) (int, error) {
 
 // content sends a file, starting at the requested offset.
 func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
-	if err := allowCopying(w); err != nil { // a saved file must be copied to the spool first
+	if err := allowCopying(w); err != nil { // a file that a room has saved must be copied to the spool first
 		return err
 	}
 	f, err := h.file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
@@ -192,6 +194,7 @@ func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 	return nil                                                                       // the header has been sent
 }
 
+// A pacedWriter gives each write of a download a new deadline.
 type pacedWriter struct {
 	w  io.Writer
 	rc *http.ResponseController
@@ -243,7 +246,8 @@ func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
 	return WriteJSON(w, "text/json", map[string]any{"resultCount": len(found), "results": found})
 }
 
-// remove deletes a file from the spool, and from the saved files where the user has added it.
+// remove deletes a file from the spool, and removes the user's own entries for it from the
+// rooms' saved files.
 func (h Depot) remove(_ http.ResponseWriter, r *http.Request) error {
 	hash := strings.ToLower(param(r, "hash"))
 	if _, _, err := h.describe(r.Context(), hash); err != nil {
@@ -264,8 +268,9 @@ func (h Depot) metadata(w http.ResponseWriter, r *http.Request) error {
 	return WriteJSON(w, "application/json", metadataOf(f, by))
 }
 
-// setMetadata sets a file's "tool". Setting it to public publishes the file. Other metadata is
-// accepted and ignored, because clients send it automatically.
+// setMetadata sets a file's "tool", the Marti field that makes it public or private. Setting it
+// to public adds the file to a room's saved files. Other metadata is accepted and ignored,
+// because clients send it automatically.
 func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
 	b, err := io.ReadAll(io.LimitReader(r.Body, 257))
 	if err != nil || len(b) > 256 {
@@ -278,8 +283,8 @@ func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
 	if !slices.Contains([]string{"public", "private"}, string(b)) {
 		return bad("the tool is public or private")
 	}
-	// Clients mark every file that they send to somebody as private, so that does not withdraw a
-	// published file.
+	// Clients mark every file that they send to somebody as private. Marking a file private
+	// therefore does not withdraw it if it was published.
 	if err := h.Spool.change(f.Hash, func(f *Entry) { f.Tool = string(b) }); err != nil || string(b) == "private" {
 		return err
 	}

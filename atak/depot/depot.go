@@ -1,5 +1,6 @@
-// Package depot is the TAK bridge's file server for one user. It serves the encrypted upload spool,
-// the data packages in the saved files of the user's rooms, missions, and map exports.
+// Package depot is the TAK bridge's file server for one user. It serves the files in the user's
+// spool (an encrypted store of uploads and pending downloads), the data packages in the saved
+// files of the user's rooms, missions, and map exports.
 //
 // Start with [Calls], which lists the HTTP handlers of a [Depot], and [Spool], which stores the
 // files. The package reaches clients and chat only through [Host].
@@ -30,7 +31,7 @@ const (
 	maxStall    = time.Minute    // longest pause inside an upload or a download
 )
 
-// PackageType is the media type of a data package that is sent to be opened.
+// PackageType is the media type of a data package that the recipient's client should import.
 const PackageType = "application/x-zip-compressed"
 
 // Errors that callers can test for.
@@ -56,12 +57,13 @@ type Host interface {
 
 	// Files lists a conversation's completely received files.
 	Files(ctx context.Context, in string) ([]Held, error)
-	// SendFile returns the message's id once it is durable. once is an idempotency key.
+	// SendFile returns the message's id when the message is durable. The parameter "once" is an
+	// idempotency key.
 	SendFile(ctx context.Context, to string, f Held, once string, r io.Reader) (string, error)
 	OpenFile(ctx context.Context, id string) (io.ReadCloser, error)
-	Read(ctx context.Context, id string)
+	Read(ctx context.Context, id string) // marks a message as read
 
-	Objects(ctx context.Context) ([]cot.Event, error)
+	Objects(ctx context.Context) ([]cot.Event, error) // the objects on the user's map
 	// Tracks returns the tracks of one uid, or all tracks if uid is empty.
 	Tracks(ctx context.Context, uid string, span mission.Span) ([]geo.Feature, error)
 	// Tell shows a notice on the user's clients.
@@ -105,8 +107,8 @@ func Calls() map[string]Call {
 	}
 }
 
-// allowCopying extends a request's deadlines, for a handler that copies files. The read deadline
-// moves too, because net/http cancels the request's context when it passes.
+// allowCopying extends a request's deadlines, for a handler that copies files. It extends the
+// read deadline too, because net/http cancels the request's context when that deadline passes.
 func allowCopying(w http.ResponseWriter) error {
 	rc, end := http.NewResponseController(w), time.Now().Add(10*maxStall)
 	return errors.Join(rc.SetReadDeadline(end), rc.SetWriteDeadline(end))
@@ -141,7 +143,8 @@ func (h Depot) explain(what string, err error) {
 	}
 }
 
-// param returns a query parameter, ignoring the case of its name, in which clients differ.
+// param returns a query parameter. It ignores the case of the name, because clients capitalise
+// names differently.
 func param(r *http.Request, name string) string {
 	for k, v := range r.URL.Query() {
 		if strings.EqualFold(k, name) && len(v) > 0 {

@@ -16,8 +16,8 @@ import (
 	"outrider/atak/mission"
 )
 
-// zipType is the media type of a package in a drawer (saved files). Clients are not asked to open
-// it, unlike one of PackageType.
+// zipType is the media type of a package in a drawer, the list of saved files that a room's
+// members share. Clients are asked to import a package of PackageType, but not one of zipType.
 const zipType = "application/zip"
 
 func typeOf(name string) string {
@@ -42,12 +42,15 @@ func (h Depot) candidates(ctx context.Context, in string, f mission.File) ([]Hel
 	return slices.DeleteFunc(list, func(m Held) bool { return m.Name != f.Name || m.Size != f.Size }), err
 }
 
+// Here implements mission.Files. It reports whether a room has a completely received file with
+// the name and size of f.
 func (h Depot) Here(ctx context.Context, in string, f mission.File) bool {
 	list, _ := h.candidates(ctx, in, f) // an unreadable file counts as absent
 	return len(list) > 0
 }
 
-// locate returns the message that holds a file's content. Candidates are verified by their hash.
+// locate returns the id of the message that holds a file's content. Candidates are verified by
+// their hash.
 func (h Depot) locate(ctx context.Context, in string, f mission.File) (string, error) {
 	list, err := h.candidates(ctx, in, f)
 	for _, m := range list {
@@ -64,6 +67,7 @@ func (h Depot) locate(ctx context.Context, in string, f mission.File) (string, e
 	return "", cmp.Or(err, mission.ErrOnItsWay)
 }
 
+// Open implements mission.Files. It opens the content of a room's file.
 func (h Depot) Open(ctx context.Context, in string, f mission.File) (io.ReadCloser, error) {
 	id, err := h.locate(ctx, in, f)
 	if err != nil {
@@ -72,11 +76,15 @@ func (h Depot) Open(ctx context.Context, in string, f mission.File) (io.ReadClos
 	return h.OpenFile(ctx, id)
 }
 
+// Stat implements mission.Files. It describes a file by its hash, after copying it to the spool
+// (the user's encrypted file store) if necessary.
 func (h Depot) Stat(ctx context.Context, hash string) (mission.File, error) {
 	f, err := h.file(ctx, hash)
 	return fileOf(f), err
 }
 
+// Share implements mission.Files. It sends a file from the spool to a room, unless the room has
+// that file already.
 func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
 	if id, err := h.locate(ctx, in, f); err == nil {
 		return h.Spool.sent(f.Hash, id)
@@ -126,6 +134,8 @@ func (h Depot) file(ctx context.Context, hash string) (Entry, error) {
 	return f, cmp.Or(fault, err)
 }
 
+// copyOut copies a drawer's file to the spool, checks that it is safe for a device, and marks
+// its message as read.
 func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 	id, err := h.locate(ctx, e.In, e.File)
 	if err != nil {
@@ -137,7 +147,7 @@ func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 	}
 	defer r.Close()
 	f := entryOf(e)
-	f.Tool = "private" // search lists it only while it is in its drawer
+	f.Tool = "private" // so that a search for public files finds it only while its drawer lists it
 	if f, err = h.Spool.addCopy(id, f, e.Hash, r); err != nil {
 		return f, err
 	}

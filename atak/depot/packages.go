@@ -15,8 +15,9 @@ import (
 	"outrider/atak/mission"
 )
 
-// Offer sends an upload to a conversation, and returns the message's id. A quick picture is sent as
-// its photo.
+// Offer sends an upload to a conversation, and returns the message's id. A quick picture (a
+// package of one marker with its photo) is sent as the photo. The parameter "once" is an
+// idempotency key.
 func (h Depot) Offer(ctx context.Context, to string, f Entry, once string) (string, error) {
 	id, err := h.send(ctx, to, f, once)
 	if err != nil {
@@ -81,8 +82,9 @@ func safeForDevice(checked error, f Held) bool {
 	return checked == nil || errors.Is(checked, datapkg.ErrNoManifest) || errors.Is(checked, datapkg.ErrNoZip) && !isZip(f)
 }
 
-// Receive copies a received file into the spool, which allows random access, and checks it there. A
-// file that is not a data package is wrapped in one.
+// Receive copies a received file into the spool, the user's encrypted file store, and checks it
+// there, because the check needs random access. A file that is not a data package is wrapped in
+// one.
 func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) {
 	r, err := h.OpenFile(ctx, m.ID)
 	if err != nil {
@@ -98,7 +100,7 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 		return f, err
 	}
 	defer plain.Close()
-	_, err = datapkg.Check(plain, f.Size) // whatever its name: devices go by the content
+	_, err = datapkg.Check(plain, f.Size) // checked whatever its name, because devices recognise a package by its content
 	sentAsPackage := m.Type == PackageType && typeOf(m.Name) == PackageType
 	if err == nil || sentAsPackage && errors.Is(err, datapkg.ErrNoManifest) {
 		return f, nil
@@ -122,6 +124,7 @@ func (h Depot) checkPackage(f Entry) (datapkg.Manifest, error) {
 	return datapkg.Check(r, f.Size)
 }
 
+// Event implements mission.Host. It finds an object by uid, on the user's map or in a mission.
 func (h Depot) Event(ctx context.Context, uid string) (cot.Event, error) {
 	events, err := h.allObjects(ctx)
 	if i := slices.IndexFunc(events, func(e cot.Event) bool { return e.UID == uid }); i >= 0 {
@@ -140,8 +143,10 @@ func (h Depot) allObjects(ctx context.Context) ([]cot.Event, error) {
 	return append(objects, marks...), err
 }
 
+// Unpack implements mission.Host. It reads the data package in a request, returns its events,
+// and stores its other files in the spool.
 func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Event, files []mission.File, err error) {
-	if policy, ok := h.Host.(interface{ Permit(option string) error }); ok { // the mission routes do not require this option themselves
+	if policy, ok := h.Host.(interface{ Permit(option string) error }); ok { // the mission routes do not check the policy option "files" themselves
 		if err := policy.Permit("files"); err != nil {
 			h.Tell("Your upload was refused: " + err.Error())
 			return nil, nil, err

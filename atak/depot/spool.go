@@ -31,9 +31,10 @@ import (
 //	NAME.meta  nonce (12), entry as JSON, AES-256-GCM; written last: without it
 //	           there is no entry
 //
-// NAME is a keyed hash of the file's SHA-256. Both are synced before an upload
-// is acknowledged, so it survives a power cut. The file of a message has zeros
-// in place of the salt: see copies.go.
+// NAME is a keyed hash of the file's SHA-256. Both files are synced before an upload is
+// acknowledged, so the upload survives a power cut. For a copy of a message's file, NAME.data
+// has zeros in place of the salt. The salt is then in NAME.meta, protected by the message's
+// key, so that the copy becomes unreadable when the message is erased (see copies.go).
 type Spool struct {
 	// MessageKey returns a key that is erased with its message, and ErrNotFound after that. If it
 	// is nil, files are deleted only by age.
@@ -83,9 +84,9 @@ type Entry struct {
 	Size    int64     `json:"size"`
 	Creator string    `json:"creator"`          // uid of the device that uploaded it
 	Sender  string    `json:"sender,omitempty"` // the sender's name; empty for the user's own upload
-	Tool    string    `json:"tool"`
-	Room    string    `json:"room,omitempty"` // the group that it was uploaded for; empty means everybody
-	At      time.Time `json:"at"`
+	Tool    string    `json:"tool"`             // "public" or "private", as in the Marti API
+	Room    string    `json:"room,omitempty"`   // the group that it was uploaded for; empty means everybody
+	At      time.Time `json:"at"`               // when it was stored
 }
 
 const (
@@ -135,8 +136,8 @@ func (s *Spool) Seal(purpose string, plain []byte) []byte {
 	return s.seal(nil, purpose).Seal(nonce, nonce, plain, nil)
 }
 
-// Unseal is the inverse of Seal, and reports whether it needed an earlier key. plain is nil if no
-// key decrypts b.
+// Unseal is the inverse of Seal, and reports whether it needed an earlier key. The plaintext is
+// nil if no key decrypts b.
 func (s *Spool) Unseal(purpose string, b []byte) (plain []byte, earlier bool) {
 	for i, key := range append([][32]byte{s.key}, s.earlier...) {
 		if len(b) < 12 {
@@ -151,14 +152,14 @@ func (s *Spool) Unseal(purpose string, b []byte) (plain []byte, earlier bool) {
 
 func chunkNonce(i int64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 4, 12), uint64(i)) }
 
-// add stores a file of at most MaxPackage bytes. want is the SHA-256 that the uploader states, or
-// empty. The file is durable when add returns nil.
-func (s *Spool) add(e Entry, want string, r io.Reader) (Entry, error) {
-	return s.addCopy("", e, want, r)
+// add stores a file of at most MaxPackage bytes. wantHash is the SHA-256 that the uploader
+// states, or empty. The file is durable when add returns nil.
+func (s *Spool) add(e Entry, wantHash string, r io.Reader) (Entry, error) {
+	return s.addCopy("", e, wantHash, r)
 }
 
 // addCopy is like add, for a message's file, which becomes unreadable when the message is erased.
-func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entry, error) {
+func (s *Spool) addCopy(message string, e Entry, wantHash string, r io.Reader) (Entry, error) {
 	bound := message != "" && s.MessageKey != nil
 	salt, head := make([]byte, saltSize), make([]byte, saltSize)
 	rand.Read(salt) // documented never to fail
@@ -183,7 +184,7 @@ func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entr
 		return e, ErrTooLarge
 	case used+e.Size > maxSpool:
 		return e, ErrFull
-	case want != "" && !strings.EqualFold(want, e.Hash):
+	case wantHash != "" && !strings.EqualFold(wantHash, e.Hash):
 		return e, bad("it does not have the SHA-256 that was stated")
 	}
 	s.mu.Lock()
@@ -271,7 +272,7 @@ func (s *Spool) readMeta(path string) (record, error) {
 	if err != nil {
 		return record{}, fmt.Errorf("atak: read file: %w", err)
 	}
-	plain, _ := s.withKey(s.key).Unseal("meta", b) // nil under another key, as for a user who was enrolled again
+	plain, _ := s.withKey(s.key).Unseal("meta", b) // nil if another key encrypted the file, as after a user was enrolled again
 	r, err := s.decode(plain)
 	if errors.Is(err, errEnded) {
 		err = errors.Join(ErrNotFound, unlink(path))
@@ -319,8 +320,9 @@ func (s *Spool) remove(hash string) error {
 	return unlink(s.keyedFor(hash).path(strings.ToLower(hash), ".meta"))
 }
 
-// Sweep deletes expired files. If start is true, it also deletes files that a crash left partly written.
-func (s *Spool) Sweep(start bool) error {
+// Sweep deletes expired files. If atStart is true, it also deletes files that a crash left
+// partly written.
+func (s *Spool) Sweep(atStart bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list, err := os.ReadDir(s.dir)
@@ -333,12 +335,12 @@ func (s *Spool) Sweep(start bool) error {
 		if err != nil {
 			continue // gone meanwhile
 		}
-		half := strings.HasPrefix(d.Name(), "new-") || strings.HasSuffix(d.Name(), ".new")
-		if !half && strings.HasSuffix(d.Name(), ".data") {
+		partial := strings.HasPrefix(d.Name(), "new-") || strings.HasSuffix(d.Name(), ".new")
+		if !partial && strings.HasSuffix(d.Name(), ".data") {
 			_, err := os.Stat(filepath.Join(s.dir, strings.TrimSuffix(d.Name(), ".data")+".meta"))
-			half = errors.Is(err, fs.ErrNotExist)
+			partial = errors.Is(err, fs.ErrNotExist)
 		}
-		if half && start || s.now().Sub(info.ModTime()) > spoolTime {
+		if partial && atStart || s.now().Sub(info.ModTime()) > spoolTime {
 			if err := os.Remove(filepath.Join(s.dir, d.Name())); !errors.Is(err, fs.ErrNotExist) { // SweepAll may have been faster
 				errs = append(errs, err)
 			}
@@ -347,6 +349,7 @@ func (s *Spool) Sweep(start bool) error {
 	return errors.Join(errs...)
 }
 
+// used returns the size in bytes of all files in the spool's directory.
 func (s *Spool) used() (n int64, err error) {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -365,7 +368,7 @@ type spoolFile struct {
 	f     *os.File
 	aead  cipher.AEAD
 	size  int64
-	at    int64 // index of the chunk in plain, or -1
+	at    int64 // index of the chunk that the field "plain" holds, or -1
 	plain []byte
 }
 

@@ -57,8 +57,8 @@ func (d *Door) refuse(w http.ResponseWriter, err error) {
 	}
 }
 
-// token serves libraries that log in first. They need something in the form of a JWT. Its last part
-// is the password, and the rest is ignored.
+// token serves client libraries that log in before they enrol. They need a token in the form of
+// a JWT. The token's last part is the one-time password; the node ignores the other parts.
 func (d *Door) token(w http.ResponseWriter, r *http.Request) {
 	password := formPassword(r)
 	now, code := time.Now(), base64.RawURLEncoding.EncodeToString
@@ -79,6 +79,8 @@ func passwordOf(r *http.Request) string {
 	return string(password)
 }
 
+// signing returns a handler that signs a client's certificate request, and writes the
+// certificate with the given function.
 func signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error) func(*Door, http.ResponseWriter, *http.Request) {
 	return func(d *Door, w http.ResponseWriter, r *http.Request) {
 		cert, err := d.signRequest(r)
@@ -131,6 +133,7 @@ func parseRequest(body []byte) (*x509.CertificateRequest, error) {
 	return req, nil
 }
 
+// asText writes the certificates in base64, in JSON or, if the client accepts only XML, in XML.
 func asText(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error {
 	code := base64.StdEncoding.EncodeToString
 	if accept := r.Header.Get("Accept"); strings.Contains(accept, "application/xml") && !strings.Contains(accept, "application/json") {

@@ -46,7 +46,7 @@ var ErrVoid = errors.New("the one-time password is wrong, used or expired; get a
 
 // An Invitation allows one client to enrol.
 type Invitation struct {
-	For    string          // a newer invitation with the same value replaces this one, if unused
+	For    string          // whom it is for; a newer invitation with the same value replaces this one if it is unused
 	Server tls.Certificate // the certificate that the listener presents from now on
 	// Issue creates and activates the client's certificate. It is not called again after it has
 	// succeeded.
@@ -71,10 +71,11 @@ type Door struct {
 	served        sync.WaitGroup
 }
 
+// A pending is an invitation whose password is still valid.
 type pending struct {
 	Invitation
-	timer  *time.Timer
-	issued *x509.Certificate
+	timer  *time.Timer       // ends the invitation
+	issued *x509.Certificate // nil until the password has been used
 }
 
 // Invite opens the port, and returns an 80-bit password that is valid for Life.
@@ -133,6 +134,7 @@ func (d *Door) open() error {
 	return nil
 }
 
+// end removes an invitation, and closes the port if it was the last one.
 func (d *Door) end(key [32]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -2,13 +2,15 @@ package feed
 
 import "encoding/binary"
 
-// A beacon is the datagram with which the nodes that bridge one group on one LAN coordinate. It
-// consists of 8-byte big-endian numbers, which reveal nothing without the group's id:
+// A beacon is the datagram with which nodes coordinate when several of them bridge one group to
+// one LAN. A node sends a claim, the digest of an event, to tell the others that it has
+// forwarded that event. A beacon consists of 8-byte big-endian numbers, which reveal nothing
+// without the group's id:
 //
 //	group, node, flags<<32 | number of claims, the claims, then pairs of device and user
 type beacon struct {
 	group   digest
-	node    digest // random at each start; the node with the lowest forwards
+	node    digest // random at each start; the node with the lowest number forwards events
 	out     bool   // the node also exports to the LAN
 	claims  []digest
 	devices [][2]digest // devices that are both on the LAN and clients of the node, with their users

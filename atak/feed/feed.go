@@ -27,22 +27,24 @@ import (
 
 // A Node gives feeds access to the bridge.
 type Node interface {
-	// Gateway opens a group as the node's gateway user. hear, if not nil, is called with the
-	// group's events and must not block.
+	// Gateway opens a group as the node's gateway user, in whose name feeds without a
+	// certificate send. The callback "hear", if not nil, is called with the group's events and
+	// must not block.
 	Gateway(title string, hear func(Word)) Group
 	// Holder opens a group as the user of a client certificate.
 	Holder(state tls.ConnectionState, title string) Group
 	// Devices maps the uid of each connected client to the uid of its user.
 	Devices() map[string]string
-	// Spare registers an Asker, which the node consults before it sends a client an event, until
-	// stop is called.
+	// Spare registers an Asker, which the node consults before it sends a client an event. The
+	// returned function unregisters the Asker.
 	Spare(Asker) (stop func())
 }
 
-// An Asker knows which events a device receives directly from the LAN. For a position or an object,
-// has reports whether the device has it. A chat is never suppressed, because a datagram may be
-// lost. Instead chatID, if not empty, is the id under which the device may have it, so that the
-// device can recognise the duplicate.
+// An Asker reports whether a device has already received an event directly from the LAN. For a
+// position or an object, the result "has" is true if the device has it. For a chat it is always
+// false, because the datagram may have been lost. Instead, chatID, if not empty, is the id
+// under which the device may have received the chat, so that the device can recognise a
+// duplicate.
 type Asker func(device string, e *cot.Event) (has bool, chatID string)
 
 // ChatID returns an id for a text of the network that is the same on all nodes.
@@ -58,7 +60,8 @@ type Group interface {
 	Look(context.Context) (id string, clear bool, err error)
 	// Show sends an event to the members' clients at this node, without storing it.
 	Show(context.Context, cot.Event) error
-	// Share and Say return when the object or text is durable.
+	// Share sends an object to the group through the mesh, and Say sends a text. Both return
+	// when it is durable. The parameter "once" is an idempotency key.
 	Share(context.Context, cot.Event) error
 	Say(ctx context.Context, text, once string) error
 	// Reason returns the reason under which an error from these methods is counted.
@@ -103,6 +106,7 @@ func (f *Feed) Run(ctx context.Context) {
 	}
 }
 
+// persist calls run again whenever it fails, with exponential backoff, until ctx ends.
 func (f *Feed) persist(ctx context.Context, run func(context.Context) error) {
 	for pause := time.Second; ; pause = min(2*pause, 30*time.Second) {
 		began := time.Now()
@@ -158,12 +162,12 @@ func (f *Feed) look(ctx context.Context, g Group) (id string) {
 	return id
 }
 
-// every calls do immediately and then once per period, until ctx ends.
-func every(ctx context.Context, period time.Duration, do func()) {
+// every calls task immediately and then once per period, until ctx ends.
+func every(ctx context.Context, period time.Duration, task func()) {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 	for {
-		do()
+		task()
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -170,7 +170,7 @@ func FuzzDatagram(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		feed, n := new(room).feed(t, "udp://127.0.0.1?rate=1")
 		in := feed.newIntake(n.room)
-		if j, ok := in.datagram(b, &net.UDPAddr{}, nil); ok && in.admit(&j) && (j.Check() != nil || strings.HasPrefix(thingOf(&j.Event), ourUID)) {
+		if j, ok := in.datagram(b, &net.UDPAddr{}, nil); ok && in.admit(&j) && (j.Check() != nil || strings.HasPrefix(subjectUID(&j.Event), ourUID)) {
 			t.Errorf("%+v", j)
 		}
 	})

@@ -22,7 +22,7 @@ const (
 	memoryTime   = 10 * time.Minute // how long duplicates are recognised
 	alertTime    = 30 * time.Second // after this, a repeated alert counts as a new version
 	leastSpan    = 75 * time.Second // minimum validity of a track sent into the mesh
-	maxMeshSpan  = 30 * time.Minute // limit when that validity is extended to cover the track's wait
+	maxMeshSpan  = 30 * time.Minute // upper limit when a track's validity is extended to cover its wait in the queue
 	meshBurst    = 10
 	chatInterval = time.Second // rate limit for chats and alerts
 	chatBurst    = 20
@@ -33,24 +33,24 @@ const (
 
 var errNotClear = errors.New("nothing leaves: no policy names the group; an admin does that with outrider policy set GROUP --in-the-clear TITLE")
 
-// An intake imports a feed's events into its group. Tracks and objects take two lanes: near goes to
-// this node's clients at the feed's rate, and far goes into the mesh at a lower rate. Chats and
-// alerts take the lane words.
+// An intake imports a feed's events into its group, through rate-limited queues called lanes.
+// Each track or object goes into both localLane and meshLane. Chats and alerts go into chatLane
+// only.
 type intake struct {
 	*Feed
-	group            Group
-	near, far, words *lane // far is nil for a feed that stays at this node
+	group                         Group
+	localLane, meshLane, chatLane *lane // to this node's clients; into the mesh, at a lower rate; chats and alerts. meshLane is nil for a feed that stays at this node.
 
 	mu   sync.Mutex
 	last memory[digest, digest] // the last version of each uid
 }
 
 func (f *Feed) newIntake(g Group) *intake {
-	in := &intake{Feed: f, group: g, near: newLane(time.Second/time.Duration(f.Rate), f.Rate), words: newLane(chatInterval, chatBurst)}
-	in.last.keep = memoryTime
+	in := &intake{Feed: f, group: g, localLane: newLane(time.Second/time.Duration(f.Rate), f.Rate), chatLane: newLane(chatInterval, chatBurst)}
+	in.last.lifetime = memoryTime
 	if f.Mesh > 0 {
-		in.far = newLane(time.Minute/time.Duration(f.Mesh), min(f.Mesh, meshBurst))
-		in.far.ended = func(j job) bool { // a track that its source has lost is not worth airtime
+		in.meshLane = newLane(time.Minute/time.Duration(f.Mesh), min(f.Mesh, meshBurst))
+		in.meshLane.ended = func(j job) bool { // a position that has gone stale while it waited is not worth airtime
 			lost := stream.IsPosition(&j.Event) && time.Since(j.came) > max(j.Span(), leastSpan)
 			if lost {
 				in.thinned(j)
@@ -71,22 +71,22 @@ func (in *intake) run(ctx context.Context) {
 					in.refuse(j, in.group.Reason(err), err.Error())
 				}
 			})
-			for j, ok := l.take(); ok && l != in.near; j, ok = l.take() {
+			for j, ok := l.take(); ok && l != in.localLane; j, ok = l.take() {
 				in.Losses.Add(kindOf(&j.Event), stream.Failed, 1)
 			}
 		})
 	}
-	serve(in.near, func(j job) error { return in.group.Show(ctx, j.Event) })
-	serve(in.words, func(j job) error {
+	serve(in.localLane, func(j job) error { return in.group.Show(ctx, j.Event) })
+	serve(in.chatLane, func(j job) error {
 		if j.Type == chatType {
 			once := sha256.Sum256([]byte(in.Group + "\x00" + j.UID))
 			return in.group.Say(ctx, quote(&j.Event), "feed-"+hex.EncodeToString(once[:]))
 		}
 		return in.group.Share(ctx, j.Event)
 	})
-	if in.far != nil {
-		serve(in.far, func(j job) error {
-			if span := min(max(leastSpan, 2*in.far.round()), maxMeshSpan); j.Span() < span { // it must stay valid until its next turn
+	if in.meshLane != nil {
+		serve(in.meshLane, func(j job) error {
+			if span := min(max(leastSpan, 2*in.meshLane.round()), maxMeshSpan); j.Span() < span { // the event must stay valid until the next one of its uid is sent
 				j.Stale = j.Start.Add(span)
 			}
 			return in.group.Share(ctx, j.Event)
@@ -95,12 +95,12 @@ func (in *intake) run(ctx context.Context) {
 	lanes.Wait()
 }
 
-// refuse counts an event as lost and tells its sender. It forgets the version, so a repetition is
-// tried again.
+// refuse counts an event as lost and tells its sender. It also forgets that this version was
+// seen, so that a repetition of the event is not taken for a duplicate.
 func (in *intake) refuse(j job, reason stream.Reason, why string) {
 	in.Losses.Add(kindOf(&j.Event), reason, 1)
 	in.mu.Lock()
-	in.last.forget(digestOf(thingOf(&j.Event)))
+	in.last.forget(digestOf(subjectUID(&j.Event)))
 	in.mu.Unlock()
 	if j.tell != nil {
 		j.tell(fmt.Sprintf("Feed %s did not carry an event (%s): %s", in.Name, kindOf(&j.Event), why))
@@ -122,7 +122,8 @@ func kindOf(e *cot.Event) stream.Kind {
 	return stream.Object
 }
 
-// read parses a message into a job. An invalid message is counted and reported to its sender.
+// read parses a message into a job, the form in which a feed queues events. An invalid message
+// is counted and reported to its sender.
 func (in *intake) read(m tak.Message, tell func(string)) (job, bool) {
 	j := job{size: len(m.Data), tell: tell}
 	if j.size > maxEvent {
@@ -140,13 +141,13 @@ func (in *intake) read(m tak.Message, tell func(string)) (job, bool) {
 const chatType = "b-t-f"
 
 // admit reports whether an event is meant for the group and is not a duplicate. It removes the
-// sender's endpoint, at which the members could not reach it.
+// sender's endpoint from the event, because the group's members cannot reach that endpoint.
 func (in *intake) admit(j *job) bool {
 	kind := kindOf(&j.Event)
 	callsigns, uids, other := j.Dests()
 	switch {
 	case fromANode(&j.Event), j.Find("link").Attr("uid") == stream.NodeUID, strings.HasPrefix(j.Type, "t-x-c-t"), strings.HasPrefix(j.Type, "t-x-takp"), kind == stream.Chat && j.Type != chatType:
-	case strings.HasPrefix(thingOf(&j.Event), ourUID):
+	case strings.HasPrefix(subjectUID(&j.Event), ourUID):
 		in.refuse(*j, stream.Forbidden, "its uid is one of the network's own")
 	case other || len(callsigns)+len(uids) > 0, j.Type == chatType && !toAll(&j.Event):
 		in.refuse(*j, stream.NoReceiver, "a feed takes only what is for everybody")
@@ -154,7 +155,7 @@ func (in *intake) admit(j *job) bool {
 		in.refuse(*j, stream.NotCarried, "a feed takes tracks, objects, alerts and chat")
 	default:
 		j.Event = withoutEndpoint(j.Event)
-		thing, version := digestOf(thingOf(&j.Event)), versionOf(&j.Event)
+		thing, version := digestOf(subjectUID(&j.Event)), versionOf(&j.Event)
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		last, _ := in.last.get(thing)
@@ -179,7 +180,7 @@ func (in *intake) show(j job) {
 	if isChatOrAlert(&j.Event) {
 		return // clients get chats and alerts through the group
 	}
-	out, _ := in.near.put(j, !stream.IsPosition(&j.Event))
+	out, _ := in.localLane.put(j, !stream.IsPosition(&j.Event))
 	for _, o := range out {
 		in.Losses.Add(kindOf(&o.Event), stream.Rate, 1)
 		if o.tell != nil {
@@ -190,9 +191,9 @@ func (in *intake) show(j job) {
 
 // carry queues an event for the mesh.
 func (in *intake) carry(j job) {
-	l, first := in.far, !stream.IsPosition(&j.Event)
+	l, first := in.meshLane, !stream.IsPosition(&j.Event)
 	if isChatOrAlert(&j.Event) {
-		l, first = in.words, j.Type != chatType
+		l, first = in.chatLane, j.Type != chatType
 	}
 	if l == nil {
 		return
@@ -207,6 +208,8 @@ func (in *intake) carry(j job) {
 	}
 }
 
+// fromANode reports whether an event has the flow tag of an Outrider node, and so has left the
+// network before.
 func fromANode(e *cot.Event) bool {
 	tags := e.Find("_flow-tags_")
 	return tags != nil && slices.ContainsFunc(tags.Attrs, isOurTag)
@@ -255,7 +258,7 @@ func digestOf(parts ...string) digest {
 func versionOf(e *cot.Event) digest {
 	switch {
 	case e.Type == chatType, e.Type == deletion, e.Type == cancelType:
-		return digestOf(thingOf(e), e.Type)
+		return digestOf(subjectUID(e), e.Type)
 	case isAlert(e):
 		return digestOf(e.UID, e.Type, fmt.Sprint(e.Time.Truncate(alertTime).Unix()))
 	}

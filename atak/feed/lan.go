@@ -16,8 +16,8 @@ import (
 	"outrider/atak/stream"
 )
 
-// The multicast groups that TAK clients use without a server, and the one on which nodes elect who
-// bridges them.
+// The multicast groups that TAK clients use without a server, and the group on which nodes
+// elect the one that bridges that traffic.
 var (
 	Situation = netip.MustParseAddrPort("239.2.3.1:6969")
 	Chat      = netip.MustParseAddrPort("224.10.10.1:17012")
@@ -25,10 +25,10 @@ var (
 )
 
 const (
-	settleTime = 300 * time.Millisecond // for an event that takes two paths to have arrived by both
-	holdTime   = 3 * time.Second        // for the next higher-ranked node to claim an event
-	peerTime   = 3*lookTime + time.Second
-	deviceTime = 3 * time.Minute // a device that is silent for longer has left the LAN
+	settleTime = 300 * time.Millisecond   // wait so that an event that takes two paths has arrived by both
+	holdTime   = 3 * time.Second          // wait for each higher-ranked node to claim an event
+	peerTime   = 3*lookTime + time.Second // a node that sends no beacon for this long is forgotten
+	deviceTime = 3 * time.Minute          // a device that is silent for longer has left the LAN
 	maxPeers   = 16
 	maxHeld    = 4 * MaxTracks
 	maxSent    = 60 << 10 // bytes of a datagram
@@ -36,18 +36,20 @@ const (
 
 // A lan bridges a group and the multicast traffic of one LAN.
 //
-// Several nodes may do so at once, and rank themselves by their beacons. The first forwards
-// everything, and announces a claim for each event except positions. The others wait for that
-// claim, longer the lower they rank, and forward any event that nobody has claimed. So a node's
-// failure loses nothing.
+// Several nodes may bridge the same LAN at once. They find each other by datagrams called
+// beacons, and rank themselves by the random number in them. The first node forwards
+// everything. For each event except positions, it announces a claim, which says that it has
+// forwarded that event. The other nodes wait for that claim, and the lower a node ranks, the
+// longer it waits. They forward any event that nobody has claimed, so a node's failure loses
+// nothing.
 //
-// A device may be both on the LAN and a client of one of the nodes. Then its events are taken only
-// from its own connection, it is not sent events that it has heard on the LAN, and its events are
-// not exported back to the LAN.
+// A device may be both on the LAN and a client of one of the nodes. Then its events are taken
+// only from its own connection, it is not sent events that it has heard on the LAN, and its
+// events are not exported back to the LAN.
 type lan struct {
 	*outlet
 	send func(to netip.AddrPort, b []byte) error
-	self digest
+	self digest // this node's random number, which decides its rank
 	wake chan struct{}
 
 	mu        sync.Mutex
@@ -56,36 +58,36 @@ type lan struct {
 	claimed   memory[digest, struct{}]   // events that other nodes have claimed
 	claims    []dated[digest]            // this node's recent claims
 	present   memory[digest, struct{}]   // devices on the LAN
-	at        memory[netip.Addr, string] // the device at each address
+	deviceAt  memory[netip.Addr, string] // the device at each address
 	clients   map[digest]dated[digest]   // devices on the LAN that are a client of some node, with their user
-	own       [][2]digest                // those that are clients of this node
-	said      memory[digest, int]        // counts of their chats, which will also arrive from the group
+	own       [][2]digest                // the entries of "clients" that are clients of this node
+	said      memory[digest, int]        // counts the chats that those devices sent on the LAN, which will also arrive from the group and must not be exported
 	held      []held
 	heldBytes int
 	urgent    bool // a beacon is due
 }
 
+// A peer is another node that bridges the same group and LAN.
 type peer struct {
-	heard time.Time
-	out   bool
+	heard time.Time // when its last beacon arrived
+	out   bool      // it also exports to the LAN
 }
 
-// A held is an event that waits for the decision whether to forward it. in is true if it came from
-// the LAN.
+// A held is an event that waits for the decision whether to forward it.
 type held struct {
 	job
-	in      bool
+	fromLAN bool   // it came from the LAN, not from the group
 	from    string // the device or the user that sent it
 	due     time.Time
-	settled bool
+	settled bool // it has passed the duplicate check, and now waits for a higher-ranked node's claim
 }
 
 func (f *Feed) newLAN(send func(netip.AddrPort, []byte) error) *lan {
 	l := &lan{send: send, self: digest(rand.Uint64()), wake: make(chan struct{}, 1), peers: make(map[digest]peer), clients: make(map[digest]dated[digest])}
-	l.claimed.keep = memoryTime
-	l.said.keep = memoryTime
-	l.present.keep = deviceTime
-	l.at.keep = deviceTime
+	l.claimed.lifetime = memoryTime
+	l.said.lifetime = memoryTime
+	l.present.lifetime = deviceTime
+	l.deviceAt.lifetime = deviceTime
 	l.outlet = f.newOutlet(func(w Word) { l.hold(held{job: job{Event: w.Event, group: w.Group, size: 1 << 10}, from: w.From}) })
 	return l
 }
@@ -105,7 +107,7 @@ func (l *lan) run(ctx context.Context) {
 			l.mu.Lock()
 			first := l.rank(false) == 0
 			l.mu.Unlock()
-			for _, j := range l.standing() {
+			for _, j := range l.activeAlerts() {
 				if first {
 					l.queue(j)
 				}
@@ -148,6 +150,7 @@ func (l *lan) wakeLoop() {
 	}
 }
 
+// emit multicasts an event on the LAN, if the policy still allows that, and claims it.
 func (l *lan) emit(ctx context.Context, j job) {
 	to := Situation
 	if j.Type == chatType {
@@ -176,13 +179,13 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	if !l.admit(&j) {
 		return
 	}
-	l.came(&j.Event)
+	l.noteImported(&j.Event)
 	l.mu.Lock()
-	device, _ := l.at.get(from.AddrPort().Addr())
+	device, _ := l.deviceAt.get(from.AddrPort().Addr())
 	switch {
 	case itself:
 		device = j.UID
-		l.at.set(from.AddrPort().Addr(), device)
+		l.deviceAt.set(from.AddrPort().Addr(), device)
 	case j.Type == chatType && j.Find("link").Attr("uid") != "":
 		device = j.Find("link").Attr("uid")
 	}
@@ -191,9 +194,10 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	}
 	l.present.set(digestOf(device), struct{}{})
 	l.mu.Unlock()
-	l.hold(held{job: j, in: true, from: device})
+	l.hold(held{job: j, fromLAN: true, from: device})
 }
 
+// hold queues an event for a decision after settleTime.
 func (l *lan) hold(h held) {
 	h.due = time.Now().Add(settleTime)
 	l.mu.Lock()
@@ -242,10 +246,11 @@ func (l *lan) noteClients(pairs [][2]digest) {
 	}
 }
 
-// rank returns how many nodes rank before this one, for imports (in) or for exports.
-func (l *lan) rank(in bool) (n int) {
+// rank returns how many nodes rank before this one, for imports if inbound is true, and
+// otherwise for exports.
+func (l *lan) rank(inbound bool) (n int) {
 	for id, p := range l.peers {
-		if id < l.self && (in || p.out) {
+		if id < l.self && (inbound || p.out) {
 			n++
 		}
 	}
@@ -308,17 +313,17 @@ func (l *lan) beacons() (out [][]byte) {
 
 // decide forwards or drops a held event, or returns true to hold it longer.
 func (l *lan) decide(h *held) (longer bool) {
-	if !h.settled && !l.settle(h) {
+	if !h.settled && !l.needsForwarding(h) {
 		return false
 	}
-	position, rank := stream.IsPosition(&h.Event), l.rank(h.in)
+	position, rank := stream.IsPosition(&h.Event), l.rank(h.fromLAN)
 	switch {
-	case position && rank > 0, l.claimed.has(l.claimOf(&h.Event, h.in)) && (rank > 0 || !isAlert(&h.Event)): // an alert may be raised anew
+	case position && rank > 0, l.claimed.has(l.claimOf(&h.Event, h.fromLAN)) && (rank > 0 || !isAlert(&h.Event)): // an alert may be raised anew
 		return false
 	case !h.settled && rank > 0:
 		h.settled, h.due = true, h.due.Add(time.Duration(rank)*holdTime)
 		return true
-	case h.in:
+	case h.fromLAN:
 		l.carry(h.job)
 		l.claim(&h.Event, true)
 	default:
@@ -327,21 +332,23 @@ func (l *lan) decide(h *held) (longer bool) {
 	return false
 }
 
-func (l *lan) claimOf(e *cot.Event, in bool) digest {
-	return l.groupDigest(strconv.FormatBool(in) + strconv.FormatUint(uint64(versionOf(e)), 16))
+func (l *lan) claimOf(e *cot.Event, inbound bool) digest {
+	return l.groupDigest(strconv.FormatBool(inbound) + strconv.FormatUint(uint64(versionOf(e)), 16))
 }
 
 // claim tells the other nodes that this node has forwarded an event.
-func (l *lan) claim(e *cot.Event, in bool) {
+func (l *lan) claim(e *cot.Event, inbound bool) {
 	if !stream.IsPosition(e) && l.id != "" {
-		l.claims = append(l.claims, dated[digest]{l.claimOf(e, in), time.Now()})
+		l.claims = append(l.claims, dated[digest]{l.claimOf(e, inbound), time.Now()})
 		l.requestBeacon()
 	}
 }
 
-// settle reports whether an event needs forwarding at all. It does not if the other side has it already.
-func (l *lan) settle(h *held) bool {
-	if h.in {
+// needsForwarding reports whether an event needs forwarding at all. It does not if its destination, the
+// group or the LAN, has the event already. An event from the LAN that needs forwarding is also
+// shown to this node's clients at once.
+func (l *lan) needsForwarding(h *held) bool {
+	if h.fromLAN {
 		user, client := l.clients[l.groupDigest(h.from)]
 		if client && h.Type == chatType {
 			key := user.value ^ digestOf(textOf(&h.Event))
@@ -353,7 +360,7 @@ func (l *lan) settle(h *held) bool {
 		}
 		return !client
 	}
-	j, news := l.news(Word{Event: h.Event, Group: h.group})
+	j, news := l.prepareExport(Word{Event: h.Event, Group: h.group})
 	if !news {
 		return false
 	}
@@ -376,7 +383,8 @@ func (l *lan) settle(h *held) bool {
 	return true
 }
 
-// hasHeard is the LAN's Asker.
+// hasHeard is the LAN's Asker: it reports whether a device has already received an event from
+// the LAN. For a chat it returns only the id under which the device may have received it.
 func (l *lan) hasHeard(device string, e *cot.Event) (has bool, chatID string) {
 	l.mu.Lock()
 	present := device != "" && l.present.has(digestOf(device))

@@ -37,7 +37,7 @@ func newWire(t *testing.T, settings ...string) *wire {
 					t.Errorf("to %v: %s, %v", to, b, err)
 				}
 				w.mu.Lock()
-				w.sent = append(w.sent, map[bool]string{true: textOf(&e), false: thingOf(&e)}[to == Chat])
+				w.sent = append(w.sent, map[bool]string{true: textOf(&e), false: subjectUID(&e)}[to == Chat])
 				w.mu.Unlock()
 			}
 			w.carry(to, b, byte(i))

@@ -30,36 +30,36 @@ type job struct {
 // A lane is a rate-limited queue with one entry per uid. A newer event replaces the waiting one and
 // keeps its place, so every uid gets its turn however often others are updated.
 type lane struct {
-	every time.Duration
-	burst int
-	wake  chan struct{}
-	ended func(job) bool // reports that a job has become obsolete; may be nil
+	period time.Duration // time between two jobs at the sustained rate
+	burst  int
+	wake   chan struct{}
+	ended  func(job) bool // reports that a job has become obsolete; may be nil
 
-	mu    sync.Mutex
-	order []string // uids of one-off events, then those of positions and other repeated events
-	once  int      // number of one-off events in order
-	by    map[string]job
-	bytes int
+	mu      sync.Mutex
+	order   []string // uids of one-off events, then those of positions and other repeated events
+	oneOffs int      // number of one-off events in order
+	by      map[string]job
+	bytes   int
 }
 
 func newLane(every time.Duration, burst int) *lane {
-	return &lane{every: every, burst: burst, wake: make(chan struct{}, 1), by: make(map[string]job)}
+	return &lane{period: every, burst: burst, wake: make(chan struct{}, 1), by: make(map[string]job)}
 }
 
-// put adds a job. If first is true, it goes ahead of all jobs for which it was false. put returns
-// the jobs that it displaces: an older event of the same uid and, if the lane is full, the last
-// ones.
-func (l *lane) put(j job, first bool) (out []job, full bool) {
-	key := thingOf(&j.Event)
+// put adds a job. A job with isOneOff set goes ahead of all jobs without it. put returns the
+// jobs that the new one displaces: an older event of the same uid and, if the lane is full, the
+// jobs at the end of the queue.
+func (l *lane) put(j job, isOneOff bool) (out []job, full bool) {
+	key := subjectUID(&j.Event)
 	j.came = time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old, waits := l.by[key]; waits {
 		out = append(out, old)
 		l.bytes = l.bytes - old.size
-	} else if first {
-		l.order = slices.Insert(l.order, l.once, key)
-		l.once++
+	} else if isOneOff {
+		l.order = slices.Insert(l.order, l.oneOffs, key)
+		l.oneOffs++
 	} else {
 		l.order = append(l.order, key)
 	}
@@ -68,7 +68,7 @@ func (l *lane) put(j job, first bool) (out []job, full bool) {
 		last := len(l.order) - 1
 		out = append(out, l.remove(l.order[last]))
 		full = true
-		l.order, l.once = l.order[:last], min(l.once, last)
+		l.order, l.oneOffs = l.order[:last], min(l.oneOffs, last)
 	}
 	select {
 	case l.wake <- struct{}{}:
@@ -91,7 +91,7 @@ func (l *lane) take() (j job, ok bool) {
 		return j, false
 	}
 	j = l.remove(l.order[0])
-	l.order, l.once = l.order[1:], max(0, l.once-1)
+	l.order, l.oneOffs = l.order[1:], max(0, l.oneOffs-1)
 	return j, true
 }
 
@@ -99,15 +99,15 @@ func (l *lane) take() (j job, ok bool) {
 func (l *lane) round() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Duration(len(l.order)) * l.every
+	return time.Duration(len(l.order)) * l.period
 }
 
-// run calls do for each job, at the lane's rate, until ctx ends.
-func (l *lane) run(ctx context.Context, do func(job)) {
-	limiter := rate.NewLimiter(rate.Every(l.every), l.burst)
+// run calls handle for each job, at the lane's rate, until ctx ends.
+func (l *lane) run(ctx context.Context, handle func(job)) {
+	limiter := rate.NewLimiter(rate.Every(l.period), l.burst)
 	for ctx.Err() == nil {
 		// Wait without taking a token: the job is chosen afterwards, and may need none.
-		if wait := time.Duration((1 - limiter.Tokens()) * float64(l.every)); wait > 0 {
+		if wait := time.Duration((1 - limiter.Tokens()) * float64(l.period)); wait > 0 {
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
@@ -126,24 +126,24 @@ func (l *lane) run(ctx context.Context, do func(job)) {
 			continue
 		}
 		limiter.Reserve()
-		do(j)
+		handle(j)
 	}
 }
 
 const deletion = "t-x-d-d"
 
-// thingOf returns the uid that an event is about. For a deletion, that is the deleted uid.
-func thingOf(e *cot.Event) string {
+// subjectUID returns the uid that an event is about. For a deletion, that is the deleted uid.
+func subjectUID(e *cot.Event) string {
 	if e.Type == deletion {
 		return e.Find("link").Attr("uid")
 	}
 	return e.UID
 }
 
-// A memory is a bounded map whose entries expire after keep. It has two generations, and evicts by
-// dropping the older one.
+// A memory is a bounded map whose entries expire after its lifetime. It has two generations,
+// and evicts by dropping the older one.
 type memory[K comparable, V any] struct {
-	keep     time.Duration
+	lifetime time.Duration
 	new, old map[K]dated[V]
 }
 
@@ -166,7 +166,7 @@ func (m *memory[K, V]) get(k K) (v V, ok bool) {
 	if !ok {
 		d, ok = m.old[k]
 	}
-	if !ok || time.Since(d.at) > m.keep {
+	if !ok || time.Since(d.at) > m.lifetime {
 		return v, false
 	}
 	return d.value, true

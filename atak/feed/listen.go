@@ -23,7 +23,7 @@ const (
 	maxHolders     = 8  // client certificates in use at once
 	idleTime       = 30 * time.Minute
 	handshakeTime  = 10 * time.Second
-	lingerTime     = 5 * time.Second // for a connection's last event to be forwarded
+	lingerTime     = 5 * time.Second // extra time for a closed connection's last event to be forwarded
 )
 
 // listen serves a feed whose senders connect to the node.
@@ -71,9 +71,9 @@ func (f *Feed) listen(ctx context.Context) error {
 	})
 }
 
-// datagrams serves UDP. Only a sender on this machine is told of refusals. Any other source address
-// may be forged, and a notice is larger than its cause, so the node could be used to flood a third
-// party with unencrypted notices.
+// datagrams serves UDP. Only a sender on this machine is told of refusals. Any other source
+// address may be forged, and a notice is larger than the datagram that caused it, so the node
+// could be used to flood a third party with unencrypted notices.
 func (in *intake) datagrams(conn net.PacketConn) error {
 	refrain := stream.NewRefrain()
 	for buf := make([]byte, maxEvent); ; {
@@ -95,7 +95,8 @@ func (in *intake) datagrams(conn net.PacketConn) error {
 	}
 }
 
-// datagram reads the one event of a datagram. tell may be nil.
+// datagram reads the one event of a datagram. The callback "tell", which reports a refusal to
+// the sender, may be nil.
 func (in *intake) datagram(b []byte, from net.Addr, tell func(string)) (job, bool) {
 	if !in.hears(from) {
 		in.Losses.Add(stream.Other, stream.Forbidden, 1)
@@ -161,20 +162,22 @@ func (in *intake) events(r *tak.Reader, tell func(string), each func(job)) error
 	}
 }
 
-// holders tracks the client certificates in use at a TLS feed. Each has one intake for all its
-// connections, which outlives them until its lanes are empty.
+// A holders tracks the client certificates in use at a TLS feed. All connections with one
+// certificate share one intake, which queues their events for the group. The intake outlives
+// the connections until its queues are empty.
 type holders struct {
 	*Feed
 	start func(context.Context, Group) *intake
 
 	mu sync.Mutex
-	by map[string]*holder
+	by map[string]*holder // by serial number
 }
 
+// A holder is the intake of one certificate.
 type holder struct {
 	*intake
-	conns  int
-	linger *time.Timer
+	conns  int         // open connections
+	linger *time.Timer // closes the intake after the last connection has ended
 	stop   func()
 }
 
@@ -220,6 +223,8 @@ func (h *holders) serve(ctx context.Context, raw net.Conn) {
 	in.serve(served, conn)
 }
 
+// enter counts a connection, and returns its certificate's holder. It returns nil if too many
+// certificates are in use.
 func (h *holders) enter(ctx context.Context, serial string, state tls.ConnectionState) *holder {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -236,8 +241,8 @@ func (h *holders) enter(ctx context.Context, serial string, state tls.Connection
 	return in
 }
 
-// leave ends one connection. After the last one, it closes the intake once the lanes have had time
-// to drain.
+// leave ends one connection. After the last one, it closes the intake when the queues have had
+// time to drain.
 func (h *holders) leave(serial string, in *holder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -245,9 +250,9 @@ func (h *holders) leave(serial string, in *holder) {
 	if in.conns > 0 {
 		return
 	}
-	wait := in.words.round()
-	if in.far != nil {
-		wait = max(wait, in.far.round())
+	wait := in.chatLane.round()
+	if in.meshLane != nil {
+		wait = max(wait, in.meshLane.round())
 	}
 	if in.linger != nil {
 		in.linger.Stop()

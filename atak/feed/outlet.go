@@ -10,13 +10,13 @@ import (
 	"outrider/atak/stream"
 )
 
-const repeatTime = 5 * time.Second // between repetitions of an alert, without which clients drop it
+const repeatTime = 5 * time.Second // time between repetitions of an alert; clients drop an alert that is not repeated
 
 // An outlet is the export side of a two-way feed. It remembers imported events, so that they are
 // not exported again when they come back from the group.
 type outlet struct {
 	*intake
-	out *lane
+	out *lane // rate-limited queue of events to export
 
 	mu     sync.Mutex
 	heard  memory[digest, heard]  // imported events, by uid
@@ -25,22 +25,23 @@ type outlet struct {
 	alerts map[string]job         // active alerts, to be repeated
 }
 
+// A heard records the last imported event of one uid.
 type heard struct {
 	time    time.Time
-	final   bool // no version from the group is exported: it is a live position or an alert
+	final   bool // it is a live position or an alert, so no version of this uid that comes from the group is exported
 	deleted bool
 }
 
-// newOutlet opens the gateway's group. said is called with each event that a policy allows to be
-// exported.
-func (f *Feed) newOutlet(said func(Word)) *outlet {
+// newOutlet opens the gateway's group. onEvent is called with each of the group's events that a
+// policy allows to be exported.
+func (f *Feed) newOutlet(onEvent func(Word)) *outlet {
 	o := &outlet{out: newLane(time.Second/time.Duration(f.Rate), f.Rate), alerts: make(map[string]job)}
-	o.heard.keep = memoryTime
-	o.quotes.keep = memoryTime
-	o.sent.keep = memoryTime
+	o.heard.lifetime = memoryTime
+	o.quotes.lifetime = memoryTime
+	o.sent.lifetime = memoryTime
 	hear := func(w Word) {
 		if w.Clear {
-			said(w)
+			onEvent(w)
 		} else if !o.wasImported(&w.Event) {
 			f.Losses.Add(kindOf(&w.Event), stream.Forbidden, 1)
 		}
@@ -52,14 +53,14 @@ func (f *Feed) newOutlet(said func(Word)) *outlet {
 	return o
 }
 
-// came records an imported event.
-func (o *outlet) came(e *cot.Event) {
+// noteImported records an imported event.
+func (o *outlet) noteImported(e *cot.Event) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if e.Type == chatType {
 		o.quotes.set(digestOf(quote(e)), e.Find("__chat").Attr("messageId"))
 	} else {
-		o.heard.set(digestOf(thingOf(e)), heard{e.Time, stream.IsPosition(e) || isAlert(e), e.Type == deletion})
+		o.heard.set(digestOf(subjectUID(e)), heard{e.Time, stream.IsPosition(e) || isAlert(e), e.Type == deletion})
 	}
 }
 
@@ -70,22 +71,23 @@ func (o *outlet) wasImported(e *cot.Event) bool {
 	if e.Type == chatType {
 		return o.quotes.has(digestOf(textOf(e)))
 	}
-	h, ok := o.heard.get(digestOf(thingOf(e)))
+	h, ok := o.heard.get(digestOf(subjectUID(e)))
 	if e.Type == deletion {
 		return h.final || h.deleted
 	}
 	return ok && (h.final || !e.Time.After(h.time))
 }
 
-// news converts an event from the group to a job, and returns false if it was imported here or has
-// been exported already. It records an alert for repetition.
-func (o *outlet) news(w Word) (job, bool) {
+// prepareExport converts an event from the group to a job (a queue entry). It returns false if the event
+// was imported through this feed or has been exported already. An alert is also recorded, so
+// that it can be repeated.
+func (o *outlet) prepareExport(w Word) (job, bool) {
 	if o.wasImported(&w.Event) {
 		return job{}, false
 	}
 	j := job{Event: tagged(withoutEndpoint(w.Event)), group: w.Group}
 	j.size = len(j.XML())
-	thing, version := digestOf(thingOf(&j.Event)), versionOf(&j.Event)
+	thing, version := digestOf(subjectUID(&j.Event)), versionOf(&j.Event)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.alerts, j.UID)
@@ -97,8 +99,8 @@ func (o *outlet) news(w Word) (job, bool) {
 	return j, last != version
 }
 
-// standing returns the active alerts, with current times.
-func (o *outlet) standing() (out []job) {
+// activeAlerts returns the active alerts, with current times.
+func (o *outlet) activeAlerts() (out []job) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, j := range o.alerts {
@@ -123,8 +125,8 @@ func (o *outlet) queue(j job) {
 	}
 }
 
-// mayExport checks the policy again just before a job is written, because it may have changed since
-// the job was queued.
+// mayExport checks the policy again just before a job is written, because the policy may have
+// changed since the job was queued.
 func (o *outlet) mayExport(ctx context.Context, j job) bool {
 	id, clear, err := o.group.Look(ctx)
 	if may := err == nil && clear && o.Out && id == j.group; may {

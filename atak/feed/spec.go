@@ -35,7 +35,7 @@ const (
 	maxMesh     = 600
 )
 
-// A Spec is one entry of the settings: WAY://WHERE?name=…&group=…
+// A Spec is one feed's entry in the settings. Its text form is TRANSPORT://ADDRESS?name=…&group=…
 type Spec struct {
 	Way       Way
 	Name      string

@@ -33,7 +33,7 @@ const (
 func (f *Feed) upstream(ctx context.Context) {
 	var o *outlet
 	o = f.newOutlet(func(w Word) {
-		if j, ok := o.news(w); ok {
+		if j, ok := o.prepareExport(w); ok {
 			o.queue(j)
 		}
 	})
@@ -47,6 +47,8 @@ func (f *Feed) upstream(ctx context.Context) {
 	f.persist(ctx, o.connect)
 }
 
+// connect exchanges events with the server over one connection, until the connection fails or
+// ctx ends.
 func (o *outlet) connect(ctx context.Context) error {
 	conn, err := o.dial(ctx)
 	if err != nil {
@@ -78,7 +80,7 @@ func (o *outlet) connect(ctx context.Context) error {
 		workers.Go(func() { every(ctx, lookTime, func() { o.look(ctx, o.group) }) })
 		workers.Go(func() {
 			every(ctx, repeatTime, func() {
-				for _, j := range o.standing() {
+				for _, j := range o.activeAlerts() {
 					o.queue(j)
 				}
 			})
@@ -94,7 +96,7 @@ func (o *outlet) connect(ctx context.Context) error {
 	err = o.events(stream.Patient(conn, silentTime), nil, func(j job) {
 		accepted()
 		if o.admit(&j) {
-			o.came(&j.Event)
+			o.noteImported(&j.Event)
 			o.show(j)
 			o.carry(j)
 		}
@@ -158,9 +160,10 @@ func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS12,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
-		// A TAK server's certificate seldom names the address at which it is reached. So, as in
-		// ATAK, the chain is verified and the name is not. The pin distinguishes the server from
-		// its clients.
+		// A TAK server's certificate seldom names the address at which the server is reached.
+		// So, as in ATAK, the chain is verified and the name is not. The same CA also signs the
+		// server's clients, so the pin (the hash of the server's public key) keeps a client
+		// from posing as the server.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			between := x509.NewCertPool()

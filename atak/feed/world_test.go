@@ -87,12 +87,12 @@ func (r *room) note(line string) (err error) {
 	return err
 }
 
-func (r *room) Show(_ context.Context, e cot.Event) error { return r.note("show " + thingOf(&e)) }
+func (r *room) Show(_ context.Context, e cot.Event) error { return r.note("show " + subjectUID(&e)) }
 
 func (r *room) Share(_ context.Context, e cot.Event) error {
 	r.change(func() { r.shared = append(r.shared, e) })
 	r.says("OUTRIDER-gateway", e)
-	return r.note("share " + thingOf(&e))
+	return r.note("share " + subjectUID(&e))
 }
 
 func (r *room) Say(_ context.Context, text, once string) error {

@@ -42,8 +42,8 @@ func KML(name string, features []Feature) []byte {
 	return b.Bytes()
 }
 
-// Viewers insert a name unescaped both into a balloon's HTML and onto the map, so no escaping suits
-// both. Angle brackets are replaced by look-alikes instead.
+// noMarkup replaces angle brackets by look-alike characters. Viewers insert a name unescaped
+// both into a balloon's HTML and onto the map as plain text, so no escaping suits both places.
 var noMarkup = strings.NewReplacer("<", "‹", ">", "›")
 
 func text(b *bytes.Buffer, tag, s string) {
@@ -52,6 +52,7 @@ func text(b *bytes.Buffer, tag, s string) {
 	b.WriteString("</" + tag + ">")
 }
 
+// abgr converts an ARGB colour to KML's hexadecimal form, in which red and blue are swapped.
 func abgr(argb uint32) string {
 	return fmt.Sprintf("%08x", argb&0xff00ff00|argb>>16&0xff|argb&0xff<<16)
 }

@@ -15,11 +15,11 @@ import (
 	pack "outrider/atak/object"
 )
 
-// A markMeta is the JSON line that precedes the packed event in a mark's item. The item's key is
-// the mark's uid.
+// A markMeta is the first line, in JSON, of the item (replicated key-value entry) that stores a
+// mark. The packed CoT event follows that line. The item's key is the mark's uid.
 type markMeta struct {
-	Creator string `json:"c,omitempty"`
-	Layer   string `json:"l,omitempty"`
+	Creator string `json:"c,omitempty"` // uid of the device that added the mark
+	Layer   string `json:"l,omitempty"` // uid of the mark's layer, if any
 }
 
 // A mark is a map object that belongs to a mission.
@@ -28,6 +28,7 @@ type mark struct {
 	event cot.Event // zero if the mark was removed
 }
 
+// markOf unpacks the event in a record. It returns false if the event is malformed.
 func markOf(r record[markMeta]) (m mark, ok bool) {
 	m.record = r
 	if r.gone() {
@@ -38,17 +39,18 @@ func markOf(r record[markMeta]) (m mark, ok bool) {
 	return m, err == nil
 }
 
-// marks returns the mission's marks. It includes removed ones only if removed is true.
-func (m mission) marks(ctx context.Context, removed bool) (out []mark, err error) {
-	list, err := history[markMeta](ctx, m.s, m.in(), m.space(marks))
+// marks returns the mission's marks. It includes removed marks only if withRemoved is true.
+func (m mission) marks(ctx context.Context, withRemoved bool) (out []mark, err error) {
+	list, err := history[markMeta](ctx, m.s, m.roomID(), m.space(marks))
 	for _, r := range list {
-		if k, ok := markOf(r); ok && (removed || !r.gone()) {
+		if k, ok := markOf(r); ok && (withRemoved || !r.gone()) {
 			out = append(out, k)
 		}
 	}
 	return out, err
 }
 
+// putMark adds an event to the mission, or replaces the mark with the same uid.
 func (m mission) putMark(ctx context.Context, e cot.Event, note markMeta) error {
 	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(el cot.Element) bool { return el.Name == "_flow-tags_" })
 	body, err := pack.Pack(e)
@@ -71,12 +73,14 @@ func (k mark) details() object {
 	return v
 }
 
+// view returns the mark in the JSON form that clients expect.
 func (k mark) view() object {
 	return object{"data": k.Key, "timestamp": stamp(k.Changed), "creatorUid": k.creator(), "keywords": []string{}, "details": k.details()}
 }
 
 func (e Entry) creator() string { return cmp.Or(e.Creator, e.Author.UID) }
 
+// resource returns the file's description in the JSON form that clients expect.
 func (e Entry) resource() object {
 	name := cmp.Or(e.Name, e.Hash) // a removed entry has no name
 	return object{
@@ -107,6 +111,8 @@ func (c call) addContents(v object) error {
 	return err
 }
 
+// attach serves PUT contents. It adds files, by hash, and objects of the user's map, by uid, to
+// the mission. It looks up all of them before it adds any.
 func (c call) attach() error {
 	var in struct{ Hashes, UIDs []string }
 	if err := c.body(&in); err != nil {
@@ -141,6 +147,7 @@ func (c call) attach() error {
 
 var errMany = refuse(http.StatusBadRequest, "one request adds or removes %d things at most", MaxContents)
 
+// add stores events as marks, and adds files to the mission's drawer (its shared list of files).
 func (c call) add(events []cot.Event, files []File) error {
 	for _, e := range events {
 		if err := c.putMark(c.ctx, e, markMeta{Creator: c.creator()}); err != nil {
@@ -156,8 +163,8 @@ func (c call) add(events []cot.Event, files []File) error {
 	return nil
 }
 
-// attachPackage adds a data package's contents to the mission. The response lists conflicts, and is
-// always empty because the later version wins.
+// attachPackage adds a data package's contents to the mission. The response is a list of
+// conflicts. That list is always empty, because the later version of an item wins.
 func (c call) attachPackage() error {
 	events, files, err := c.s.Unpack(c.w, c.r)
 	if err == nil {
@@ -169,6 +176,7 @@ func (c call) attachPackage() error {
 	return c.ok("MissionChange", []object{})
 }
 
+// detach serves DELETE contents. It removes a file, by hash, or a mark, by uid.
 func (c call) detach() error {
 	hash, uid := strings.ToLower(c.param("hash")), c.param("uid")
 	if hash == "" && uid == "" {
@@ -177,6 +185,7 @@ func (c call) detach() error {
 	return c.respondAfter(cmp.Or(c.drawer().Remove(c.ctx, hash), c.erase(c.ctx, marks, uid)))
 }
 
+// change returns the JSON fields that all entries of a mission's list of changes have.
 func (m mission) change(kind string, it Item, creator string) object {
 	came := it.Came
 	if came.IsZero() {
@@ -205,7 +214,7 @@ func (c call) changes() ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := history[File](c.ctx, c.s, c.in(), c.drawer().space)
+	files, err := history[File](c.ctx, c.s, c.roomID(), c.drawer().space)
 	out := []object{}
 	if span.Has(c.Created) {
 		out = append(out, c.change("CREATE_MISSION", Item{Changed: c.Created}, c.Creator))
@@ -273,6 +282,7 @@ func (s Service) Events(ctx context.Context) (out []cot.Event, err error) {
 	return out, err
 }
 
+// cot responds with the mission's marks as CoT events in XML.
 func (c call) cot() error {
 	events, err := c.events(c.ctx)
 	if err != nil {
@@ -303,7 +313,7 @@ func (c call) archive() error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(files, func(f Entry) bool { return !c.s.Here(c.ctx, c.in(), f.File) }) {
+	if slices.ContainsFunc(files, func(f Entry) bool { return !c.s.Here(c.ctx, c.roomID(), f.File) }) {
 		return ErrOnItsWay
 	}
 	c.w.Header().Set("Content-Type", "application/zip")
@@ -314,7 +324,7 @@ func (c call) archive() error {
 	for _, f := range files {
 		var r io.ReadCloser
 		if err == nil {
-			r, err = c.s.Open(c.ctx, c.in(), f.File)
+			r, err = c.s.Open(c.ctx, c.roomID(), f.File)
 		}
 		if err == nil {
 			err = cmp.Or(p.Add(f.Name, "", r), r.Close())

@@ -6,8 +6,10 @@ import (
 	"time"
 )
 
-// A File describes a file in a drawer. Its content is an ordinary file message in the room with the
-// same name and size, so any file of a conversation can be added to its drawer.
+// A File describes a file in a [Drawer], a shared list of files. The file's content travels
+// separately, as an ordinary file message in the same room, and is matched by name and size.
+// Any file that was sent in a conversation can therefore be added to that conversation's
+// drawer.
 type File struct {
 	Hash    string `json:"-"` // SHA-256, hexadecimal
 	Name    string `json:"name"`
@@ -16,11 +18,11 @@ type File struct {
 	Creator string `json:"creator,omitempty"` // uid of a device
 }
 
-// An Entry is a File with the room that holds it, and who added it when.
+// An Entry is a File as a drawer lists it.
 type Entry struct {
 	File
-	In     string
-	Author Person
+	In     string // id of the room that holds the file
+	Author Person // the user who added the file
 	Added  time.Time
 }
 
@@ -28,9 +30,11 @@ type Entry struct {
 // does each mission.
 type Drawer struct {
 	store     Store
-	in, space string
+	in, space string // the room's id, and the namespace of the items that hold the entries
 }
 
+// drawers is the prefix of every drawer's namespace. roomsDrawer is the namespace of a room's
+// own drawer.
 const drawers, roomsDrawer = "drawer/", drawers + "room"
 
 // DrawerOf returns a room's own drawer. TAK clients see it as the server's list of packages.
@@ -50,8 +54,9 @@ func (d Drawer) List(ctx context.Context) (out []Entry, err error) {
 	return out, err
 }
 
-// Add adds a file. The entry is written before the content is sent, so that a node that receives
-// the content knows what it is for.
+// Add adds a file. It writes the entry before it sends the content, so that a node that
+// receives the content already knows that the file belongs to a drawer. If sending fails, Add
+// removes the entry.
 func (d Drawer) Add(ctx context.Context, files Files, f File) error {
 	if err := write(ctx, d.store, d.in, d.space, f.Hash, f); err != nil {
 		return err

@@ -1,6 +1,6 @@
-// Package mission serves TAK missions (Data Sync) from the replicated items of a room. It is
-// stateless: each response is computed from the current items, so nodes with the same items give
-// the same responses.
+// Package mission serves TAK missions (Data Sync) from a room's items, which are key-value
+// entries that replicate to the room's members. The package is stateless: each response is
+// computed from the current items, so nodes with the same items give the same responses.
 //
 // [Service.Serve] handles the HTTP API, and [Service.Take] and [Service.Changed] connect it to the
 // event streams. README.md describes the spaces and keys, and how changes from both sides of a
@@ -23,7 +23,7 @@ import (
 
 // An Item is the current version of one key in a room's space.
 type Item struct {
-	In, Space, Key string
+	In, Space, Key string // the room's id, the namespace within the room, and the key within the namespace
 	Body           []byte // empty if the item was deleted or has expired
 	Author         Person
 	Changed        time.Time // by its author's clock
@@ -40,7 +40,8 @@ type Store interface {
 	Put(ctx context.Context, it Item) error
 }
 
-// Files gives access to the content of a drawer's entries.
+// Files gives access to the content of the files that a [Drawer] lists. The parameter "in" is a
+// room's id.
 type Files interface {
 	// Stat describes a file that the user has, by its hash.
 	Stat(ctx context.Context, hash string) (File, error)
@@ -55,17 +56,17 @@ type Files interface {
 type Session interface {
 	Store
 	Self() Person
-	// Rooms lists the user's rooms; the first is that of everybody.
+	// Rooms lists the user's rooms. The first is the room that holds all users of the network.
 	Rooms(ctx context.Context) ([]Room, error)
 	// Person finds a person by uid, name or callsign.
 	Person(ctx context.Context, word string) (Person, error)
-	// Send sends events to the user's clients for whose uid to returns true. The uid is empty for a
-	// client that has not identified itself.
+	// Send sends events to those of the user's clients that the function "to" selects by device
+	// uid. The uid is empty for a client that has not identified itself.
 	Send(to func(uid string) bool, events ...cot.Event)
 	Now() time.Time
 }
 
-// A Host is everything that a Service needs from the bridge.
+// A Host is everything that a Service needs from the TAK bridge (package atak).
 type Host interface {
 	Session
 	Files
@@ -78,7 +79,7 @@ type Host interface {
 // A Person is a user of the network.
 type Person struct{ UID, Name string }
 
-// A Room is a conversation, with the group name under which clients see it.
+// A Room is a conversation. In is its id, and Name is the group name under which clients see it.
 type Room struct{ In, Name string }
 
 // A Refusal is an error with the HTTP status and the text for the client.
@@ -100,6 +101,7 @@ type record[T any] struct {
 	rest    []byte // the bytes after the line of JSON
 }
 
+// gone reports whether the item was deleted or has expired.
 func (it Item) gone() bool { return len(it.Body) == 0 }
 
 // read decodes an item's body, and returns false if it is not valid JSON for T. A deleted item has
@@ -128,6 +130,7 @@ func liveRecords[T any](ctx context.Context, s Store, in, space string) ([]recor
 	return slices.DeleteFunc(all, func(r record[T]) bool { return r.gone() }), err
 }
 
+// write stores v as a line of JSON under a key, followed by the bytes of rest, if any.
 func write(ctx context.Context, s Store, in, space, key string, v any, rest ...byte) error {
 	body, err := json.Marshal(v)
 	if err != nil {

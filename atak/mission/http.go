@@ -20,23 +20,25 @@ import (
 // Prefix is the path prefix of the mission API.
 const Prefix = "/Marti/api/missions"
 
+// An object is a JSON object in a response.
 type object = map[string]any
 
-// A call is one request and, once it has been found, its mission.
+// A call is one HTTP request. The embedded mission and userRole are set when authorize has
+// found the mission that the request names.
 type call struct {
 	mission
 	ctx      context.Context
 	w        http.ResponseWriter
 	r        *http.Request
-	node     string
+	node     string // the server's id in responses
 	userRole role
 	args     []string // the path segments that match * in the route
 }
 
-// A route is an HTTP method and the path after a mission's name, with the role that it needs.
+// A route maps a request about one mission to its handler.
 type route struct {
-	pattern string
-	needs   role
+	pattern string // the HTTP method, then the path segments after the mission's name; * matches any segment
+	needs   role   // the lowest role that may make the request
 	do      func(call) error
 }
 
@@ -78,6 +80,8 @@ var routes = []route{
 	{"PUT layers * name", writer, call.renameLayer},
 }
 
+// match compares a request's method and path segments with a route's pattern, and returns the
+// segments that match *.
 func match(pattern string, words []string) (args []string, ok bool) {
 	want := strings.Fields(pattern)
 	if len(want) != len(words) {
@@ -134,20 +138,23 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 }
 
 // authorize finds the call's mission, and checks the user's role in it.
-func (c *call) authorize(word string, needs role) error {
+func (c *call) authorize(nameOrGUID string, needs role) error {
 	secret := c.param("password")
 	if secret == "" {
 		secret = strings.TrimPrefix(cmp.Or(c.r.Header.Get("MissionAuthorization"), c.r.Header.Get("Authorization")), "Bearer ")
 	}
-	m, as, err := c.s.authorize(c.ctx, word, secret, needs)
+	m, as, err := c.s.authorize(c.ctx, nameOrGUID, secret, needs)
 	if err == nil {
 		c.mission, c.userRole = m, as
 	}
 	return err
 }
 
-func (s Service) authorize(ctx context.Context, word, secret string, needs role) (m mission, as role, err error) {
-	if m, err = s.find(ctx, word); err != nil {
+// authorize finds a mission and the user's role in it, and returns an error if that role is too
+// low. secret is the request's password or token, if any. An authorized write also extends the
+// lifetime of the mission's items.
+func (s Service) authorize(ctx context.Context, nameOrGUID, secret string, needs role) (m mission, as role, err error) {
+	if m, err = s.find(ctx, nameOrGUID); err != nil {
 		return m, as, err
 	}
 	switch as, err = m.role(ctx, secret); {
@@ -162,7 +169,8 @@ func (s Service) authorize(ctx context.Context, word, secret string, needs role)
 	return m, as, err
 }
 
-// params returns a query parameter's values, ignoring the case of its name, in which clients differ.
+// params returns a query parameter's values. It ignores the case of the name, because clients
+// capitalise names differently.
 func (c call) params(name string) []string {
 	for k, v := range c.r.URL.Query() {
 		if strings.EqualFold(k, name) {
@@ -189,6 +197,7 @@ func checkName(what, s string) error {
 	return nil
 }
 
+// body decodes the request's JSON body.
 func (c call) body(into any) error {
 	b, err := io.ReadAll(io.LimitReader(c.r.Body, maxBody+1))
 	if err != nil || len(b) > maxBody || json.Unmarshal(b, into) != nil {
@@ -213,6 +222,7 @@ func (c call) json(status int, v any) error {
 	return c.send(status, "application/json", b)
 }
 
+// answer writes data in the JSON envelope of the Marti API.
 func (c call) answer(status int, kind string, data any) error {
 	return c.json(status, object{"version": "3", "type": kind, "data": data, "nodeId": c.node})
 }
@@ -222,7 +232,8 @@ func (c call) ok(kind string, data any) error { return c.answer(http.StatusOK, k
 // A Span is the time range that a request asks about. A zero time means no limit.
 type Span struct{ Start, End time.Time }
 
-// SpanOf reads the parameters secago, start and end.
+// SpanOf parses the query parameters "secago" (the last so many seconds), "start" and "end". A
+// positive secago overrides start.
 func SpanOf(secago, start, end string, now time.Time) (s Span, err error) {
 	var errs [3]error
 	if start != "" {
@@ -247,16 +258,19 @@ func SpanOf(secago, start, end string, now time.Time) (s Span, err error) {
 // Has reports whether a time lies in the span.
 func (s Span) Has(t time.Time) bool { return !t.Before(s.Start) && (s.End.IsZero() || !t.After(s.End)) }
 
-// sees reports whether an item was changed or arrived within the span. A client that asks for
-// changes since its last request must also learn of earlier changes that a partition delayed.
+// sees reports whether an item was changed within the span, or arrived at this node within it.
+// Arrival counts because a partition can delay a change: a client that asks for the changes
+// since its last request must also get older changes that arrived after that request.
 func (s Span) sees(it Item) bool { return s.Has(it.Changed) || !it.Came.IsZero() && s.Has(it.Came) }
 
 func (c call) span() (Span, error) {
 	return SpanOf(c.param("secago"), c.param("start"), c.param("end"), c.s.Now())
 }
 
-// list lists the missions. It omits those that need an invitation that the user lacks, and the
-// contents of those that need a password.
+// list responds with the missions of the requested tool ("public" by default). It omits
+// invite-only missions in which the user has no role, and password-protected missions unless
+// the request asks for them. A mission to which the user has no access is listed without its
+// contents.
 func (c call) list() error {
 	all, err := c.s.missions(c.ctx)
 	if err != nil {
@@ -293,7 +307,7 @@ func (c call) view() (object, error) {
 		v[name] = []any{}
 	}
 	rooms, err := c.s.Rooms(c.ctx)
-	if i := slices.IndexFunc(rooms, func(r Room) bool { return r.In == c.in() }); i >= 0 {
+	if i := slices.IndexFunc(rooms, func(r Room) bool { return r.In == c.roomID() }); i >= 0 {
 		v["groups"] = []string{rooms[i].Name}
 	}
 	if err != nil || c.userRole == outsider {
@@ -309,6 +323,7 @@ func (c call) view() (object, error) {
 	return v, err
 }
 
+// show responds with the mission and the user's access token for it.
 func (c call) show(status int) error {
 	v, err := c.view()
 	if err != nil {
@@ -328,7 +343,8 @@ func (c call) respondAfter(err error) error {
 	return c.get()
 }
 
-// room returns the room that the request's group parameter names. The default is the room of everybody.
+// room returns the id of the room that the request's "group" parameter names. The default is
+// the room that holds all users of the network.
 func (c call) room() (string, error) {
 	rooms, err := c.s.Rooms(c.ctx)
 	if err != nil {
@@ -343,7 +359,8 @@ func (c call) room() (string, error) {
 	return "", refuse(http.StatusBadRequest, "a mission is for one group, and you must be in it: choose one of your rooms, or none for everybody")
 }
 
-// fill copies the request's parameters to a mission's head, and leaves the other fields unchanged.
+// fill copies the request's parameters to a mission's properties. Properties that the request
+// does not give stay unchanged.
 func (c call) fill(h *head, in string) (err error) {
 	if h.Texts == nil {
 		h.Texts = map[string]string{}
@@ -396,10 +413,10 @@ func (c call) create(name string) error {
 }
 
 func (c call) update() error {
-	if in, err := c.room(); c.param("group") != "" && in != c.in() {
+	if in, err := c.room(); c.param("group") != "" && in != c.roomID() {
 		return cmp.Or(err, refuse(http.StatusConflict, "a mission of that name is in another of your groups, and stays there: choose another name"))
 	}
-	if err := c.fill(&c.head, c.in()); err != nil {
+	if err := c.fill(&c.head, c.roomID()); err != nil {
 		return err
 	}
 	return c.respondAfter(c.save(c.ctx))
@@ -408,7 +425,7 @@ func (c call) update() error {
 func (c call) setPassword() error {
 	c.Password = nil
 	if c.r.Method == http.MethodPut && c.param("password") != "" {
-		c.Password = hashOf(c.in(), c.Name, c.param("password"))
+		c.Password = hashOf(c.roomID(), c.Name, c.param("password"))
 	}
 	return c.save(c.ctx)
 }
@@ -424,8 +441,8 @@ func (c call) remove() error {
 	return c.ok("Mission", []object{v})
 }
 
-// setKeywords writes only the difference, so that keywords added on the other side of a partition
-// survive.
+// setKeywords replaces the mission's keywords, or deletes them all. It writes only the keywords
+// that differ, so that keywords added on the other side of a partition survive.
 func (c call) setKeywords() error {
 	var words []string
 	if c.r.Method == http.MethodPut {
@@ -456,7 +473,7 @@ func (c call) setKeywords() error {
 }
 
 func (c call) keywords() ([]string, error) {
-	list, err := liveRecords[struct{}](c.ctx, c.s, c.in(), c.space(keywords))
+	list, err := liveRecords[struct{}](c.ctx, c.s, c.roomID(), c.space(keywords))
 	words := []string{}
 	for _, r := range list {
 		words = append(words, r.Key)

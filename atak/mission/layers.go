@@ -7,11 +7,12 @@ import (
 	"slices"
 )
 
-// A layer is a folder of a mission's marks; its key is its uid.
+// A layer is a folder of a mission's marks (map objects). It is stored as a replicated item
+// whose key is the layer's uid.
 type layer struct {
 	Name   string `json:"name"`
 	Type   string `json:"type"`
-	Parent string `json:"parent,omitempty"`
+	Parent string `json:"parent,omitempty"` // uid of the enclosing layer; empty at the top level
 }
 
 func (l layer) view(uid string) object {
@@ -24,7 +25,7 @@ func (l layer) view(uid string) object {
 
 // listLayers responds with the tree of layers. A layer whose parent was deleted moves to the top level.
 func (c call) listLayers() error {
-	list, err := liveRecords[layer](c.ctx, c.s, c.in(), c.space(layers))
+	list, err := liveRecords[layer](c.ctx, c.s, c.roomID(), c.space(layers))
 	if err != nil {
 		return err
 	}
@@ -76,7 +77,7 @@ func (c call) addLayer() error {
 }
 
 func (c call) renameLayer() error {
-	list, err := liveRecords[layer](c.ctx, c.s, c.in(), c.space(layers))
+	list, err := liveRecords[layer](c.ctx, c.s, c.roomID(), c.space(layers))
 	if err = cmp.Or(err, checkName("a layer's name", c.param("name"))); err != nil {
 		return err
 	}

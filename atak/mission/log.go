@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// A logEntry is a line of a mission's log. Its id is the mission's guid, a dot and its key.
+// A logEntry is an entry of a mission's log, stored as one replicated item. The id that clients
+// see consists of the mission's guid, a dot and the item's key.
 type logEntry struct {
 	Content  string   `json:"content"`
 	Creator  string   `json:"creatorUid,omitempty"`
-	DTG      any      `json:"dtg,omitempty"`
+	DTG      any      `json:"dtg,omitempty"` // date-time group: the time that the client gave, returned unchanged
 	EntryUID string   `json:"entryUid,omitempty"`
 	Hashes   []string `json:"contentHashes,omitempty"`
 	Keywords []string `json:"keywords,omitempty"`
-	Made     int64    `json:"made"` // Unix ms
+	Made     int64    `json:"made"` // creation time in Unix ms
 }
 
 const logType = "com.bbn.marti.sync.model.LogEntry"
@@ -33,12 +34,14 @@ func (c call) entryView(r record[logEntry]) object {
 	return v
 }
 
+// entries returns, in JSON form, the log entries that changed or arrived in the time range that
+// the request gives.
 func (c call) entries() ([]object, error) {
 	span, err := c.span()
 	if err != nil {
 		return nil, err
 	}
-	list, err := liveRecords[logEntry](c.ctx, c.s, c.in(), c.space(logs))
+	list, err := liveRecords[logEntry](c.ctx, c.s, c.roomID(), c.space(logs))
 	out := []object{}
 	for _, r := range list {
 		if span.sees(r.Item) {
@@ -77,12 +80,14 @@ func (c call) logEntry(path []string) error {
 
 var errNoEntry = refuse(http.StatusNotFound, "there is no such entry of a log")
 
+// findEntry finds a log entry by id, checks the user's role in the entry's mission, and makes
+// that mission the call's mission.
 func (c *call) findEntry(id string, needs role) (record[logEntry], error) {
 	guid, key, _ := strings.Cut(id, ".")
 	if err := c.authorize(guid, needs); err != nil {
 		return record[logEntry]{}, err
 	}
-	list, err := liveRecords[logEntry](c.ctx, c.s, c.in(), c.space(logs))
+	list, err := liveRecords[logEntry](c.ctx, c.s, c.roomID(), c.space(logs))
 	for _, r := range list {
 		if r.Key == key {
 			return r, nil
@@ -91,8 +96,8 @@ func (c *call) findEntry(id string, needs role) (record[logEntry], error) {
 	return record[logEntry]{}, cmp.Or(err, errNoEntry)
 }
 
-// writeEntry replaces the entry whose id the body gives. Without an id it adds an entry to each
-// mission that the body names, whatever the HTTP method.
+// writeEntry replaces the log entry whose id is in the request body. If the body has no id,
+// writeEntry adds an entry to each mission that the body names. POST and PUT behave alike.
 func (c call) writeEntry() error {
 	var in struct {
 		logEntry

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Limits of a mission, in addition to those of items.
+// Limits of a mission. The limits of items, the replicated key-value entries that store a
+// mission, apply as well.
 const (
 	MaxName     = 255      // bytes of a name, a keyword or a uid
 	MaxKeywords = 64       // set in one request
@@ -22,8 +23,10 @@ const (
 // A Service serves one user's missions.
 type Service struct{ Host }
 
-// heads and ends are item spaces that hold all missions, by guid. The other names are the parts of
-// one mission's space.
+// Names of the item spaces (namespaces) that store missions. The space "heads" holds each
+// mission's properties, and the space "ends" holds the tombstones of deleted missions, both
+// keyed by guid. Each of the other names is the last segment of a space that belongs to one
+// mission.
 const (
 	heads = "mission/head"
 	ends  = "mission/end"
@@ -43,35 +46,38 @@ type head struct {
 	Created     time.Time         `json:"created"`
 	DefaultRole role              `json:"role,omitempty"`
 	InviteOnly  bool              `json:"invite,omitempty"`
-	Password    []byte            `json:"password,omitempty"` // see hashOf
+	Password    []byte            `json:"password,omitempty"` // salted hash of the password; nil if there is none
 	Ends        int64             `json:"ends,omitempty"`     // expiry in Unix seconds
-	Texts       map[string]string `json:"texts,omitempty"`    // by the names in texts
+	Texts       map[string]string `json:"texts,omitempty"`    // values of the parameters that the variable "texts" lists
 }
 
 // texts are the parameters that are stored and returned unchanged.
 var texts = []string{"description", "chatRoom", "baseLayer", "bbox", "boundingPolygon", "path", "classification", "tool"}
 
+// A mission is one mission as the Service's user sees it.
 type mission struct {
 	head
 	s    Service
-	item Item // of the head
+	item Item // the item that stores the head
 }
 
-func (m mission) in() string               { return m.item.In }
+// roomID returns the id of the mission's room.
+func (m mission) roomID() string           { return m.item.In }
 func (m mission) guid() string             { return m.item.Key }
 func (m mission) space(part string) string { return "mission/" + m.guid() + "/" + part }
-func (m mission) drawer() Drawer           { return Drawer{m.s, m.in(), drawers + m.guid()} }
+func (m mission) drawer() Drawer           { return Drawer{m.s, m.roomID(), drawers + m.guid()} }
 func (m mission) tool() string             { return cmp.Or(m.Texts["tool"], "public") }
 
 func (m mission) put(ctx context.Context, part, key string, v any, rest ...byte) error {
-	return write(ctx, m.s, m.in(), m.space(part), key, v, rest...)
+	return write(ctx, m.s, m.roomID(), m.space(part), key, v, rest...)
 }
 
 func (m mission) erase(ctx context.Context, part, key string) error {
-	return erase(ctx, m.s, m.in(), m.space(part), key)
+	return erase(ctx, m.s, m.roomID(), m.space(part), key)
 }
 
-// guidOf returns the guid of the nth mission of a name in a room. It is the same on every node.
+// guidOf returns the guid of a mission, which is the same on every node. n counts the deleted
+// missions that had the same name in that room, so that a reused name gets a new guid.
 func guidOf(in, name string, n int) string {
 	h := sha256.Sum256(fmt.Appendf(nil, "mission %q %q %d", in, name, n))
 	h[6], h[8] = h[6]&0x0f|0x80, h[8]&0x3f|0x80
@@ -81,6 +87,7 @@ func guidOf(in, name string, n int) string {
 // A place identifies a mission by its room and guid.
 type place struct{ in, guid string }
 
+// ended returns the set of deleted missions.
 func (s Service) ended(ctx context.Context) (map[place]bool, error) {
 	items, err := s.Items(ctx, ends)
 	over := map[place]bool{}
@@ -111,14 +118,15 @@ func isGUID(s string) bool { return len(s) == 36 && strings.Trim(s, "0123456789a
 
 var errNoMission = refuse(http.StatusNotFound, "there is no such mission in your rooms, or it has not come to this node yet")
 
-// find finds a mission by name or guid. Anybody can add the user to a room that has a mission of
-// the same name, so several matches are an error unless the user has subscribed to exactly one.
-func (s Service) find(ctx context.Context, word string) (mission, error) {
+// find finds a mission by name or guid. Anybody can add the user to another room that has a
+// mission of the same name. Several matches are therefore an error, unless the user has
+// subscribed to exactly one of them.
+func (s Service) find(ctx context.Context, nameOrGUID string) (mission, error) {
 	all, err := s.missions(ctx)
 	if err != nil {
 		return mission{}, err
 	}
-	found := slices.DeleteFunc(all, func(m mission) bool { return m.Name != word && m.guid() != word })
+	found := slices.DeleteFunc(all, func(m mission) bool { return m.Name != nameOrGUID && m.guid() != nameOrGUID })
 	switch len(found) {
 	case 0:
 		return mission{}, errNoMission
@@ -147,8 +155,8 @@ func (s Service) make(ctx context.Context, in string, h head) (mission, error) {
 	if err != nil {
 		return mission{}, err
 	}
-	for p, is := range over { // clean up missions that ended while the user was away
-		if is {
+	for p, deleted := range over { // clean up missions that ended while the user was away
+		if deleted {
 			if err := s.deleteOwnItems(ctx, p); err != nil {
 				return mission{}, err
 			}
@@ -165,7 +173,7 @@ func (s Service) make(ctx context.Context, in string, h head) (mission, error) {
 }
 
 func (m mission) save(ctx context.Context) error {
-	return write(ctx, m.s, m.in(), heads, m.guid(), m.head)
+	return write(ctx, m.s, m.roomID(), heads, m.guid(), m.head)
 }
 
 // An end is the tombstone of a deleted mission. It has its own space, so that no change from the
@@ -176,15 +184,17 @@ type end struct {
 	Creator string `json:"creator,omitempty"`
 }
 
+// end deletes the mission: it writes the tombstone, then deletes the head.
 func (m mission) end(ctx context.Context, creator string) error {
-	if err := write(ctx, m.s, m.in(), ends, m.guid(), end{m.Name, m.tool(), creator}); err != nil {
+	if err := write(ctx, m.s, m.roomID(), ends, m.guid(), end{m.Name, m.tool(), creator}); err != nil {
 		return err
 	}
-	return m.s.Put(ctx, Item{In: m.in(), Space: heads, Key: m.guid()})
+	return m.s.Put(ctx, Item{In: m.roomID(), Space: heads, Key: m.guid()})
 }
 
-// deleteOwnItems deletes the items that the user wrote in a deleted mission. Each author does this, so
-// nothing is deleted twice, and the deletions count against nobody else's limit of items.
+// deleteOwnItems deletes the items that the user wrote in a deleted mission. Each author
+// deletes only their own items, so nothing is deleted twice, and the deletions do not count
+// against another user's limit of items.
 func (s Service) deleteOwnItems(ctx context.Context, p place) error {
 	m := mission{s: s, item: Item{In: p.in, Key: p.guid}}
 	for _, space := range []string{heads, m.drawer().space, m.space(marks), m.space(logs), m.space(layers), m.space(keywords), m.space(roles), m.space(devices)} {
@@ -204,8 +214,8 @@ func (s Service) deleteOwnItems(ctx context.Context, p place) error {
 	return nil
 }
 
-// renew rewrites the head, the roles and the user's subscriptions once half of their lifetime has
-// passed, so that a mission lasts as long as somebody works in it.
+// renew rewrites the head, the roles and the user's subscriptions when half of their lifetime
+// has passed. Items expire, so this keeps a mission alive as long as somebody works in it.
 func (m mission) renew(ctx context.Context) error {
 	items := []Item{m.item}
 	for _, part := range []string{roles, devices} {
@@ -217,7 +227,7 @@ func (m mission) renew(ctx context.Context) error {
 	}
 	for _, it := range items {
 		old := !it.Expires.IsZero() && m.s.Now().Sub(it.Changed) > it.Expires.Sub(it.Changed)/2
-		if old && it.In == m.in() && !it.gone() && (it.Space != m.space(devices) || it.Author.UID == m.s.Self().UID) {
+		if old && it.In == m.roomID() && !it.gone() && (it.Space != m.space(devices) || it.Author.UID == m.s.Self().UID) {
 			if err := m.s.Put(ctx, it); err != nil {
 				return err
 			}

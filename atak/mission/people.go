@@ -16,7 +16,7 @@ import (
 type role string
 
 const (
-	outsider role = ""
+	outsider role = "" // no access
 	reader   role = "MISSION_READONLY_SUBSCRIBER"
 	writer   role = "MISSION_SUBSCRIBER"
 	owner    role = "MISSION_OWNER"
@@ -39,14 +39,15 @@ func (r role) view() object {
 	return object{"type": r, "permissions": may}
 }
 
-// A grant gives a role to the person whose uid is its key.
+// A grant gives a person a role. It is stored as a replicated item whose key is that person's uid.
 type grant struct {
 	Role    role   `json:"role"`
-	Invited bool   `json:"invited,omitempty"`
-	Creator string `json:"creator,omitempty"`
+	Invited bool   `json:"invited,omitempty"` // the role comes from an invitation that the person has not dismissed
+	Creator string `json:"creator,omitempty"` // uid of the device or user that gave the role
 }
 
-// A subscription is an empty item whose key is the user's uid, a space and the device's uid.
+// A subscription records that a device follows the mission. It is an item without data, whose
+// key joins the user's uid and the device's uid with a blank.
 type subscription struct{}
 
 func (m mission) defaultRole() role { return cmp.Or(m.DefaultRole, writer) }
@@ -54,8 +55,9 @@ func (m mission) defaultRole() role { return cmp.Or(m.DefaultRole, writer) }
 // closed reports whether a mission is restricted to some of its room's members.
 func (m mission) closed() bool { return m.InviteOnly || m.Password != nil }
 
+// grants returns the mission's valid grants, by person's uid.
 func (m mission) grants(ctx context.Context) (map[string]record[grant], error) {
-	list, err := liveRecords[grant](ctx, m.s, m.in(), m.space(roles))
+	list, err := liveRecords[grant](ctx, m.s, m.roomID(), m.space(roles))
 	out := map[string]record[grant]{}
 	for _, g := range list {
 		if ranks[g.decoded.Role] > 0 {
@@ -74,7 +76,7 @@ func (m mission) role(ctx context.Context, secret string) (role, error) {
 	if m.InviteOnly {
 		return outsider, nil
 	}
-	if m.Password != nil { // a subscriber has given it before; event streams cannot carry one
+	if m.Password != nil { // a subscriber gave the password when subscribing, and an event stream cannot carry a password
 		if uids, err := m.ownDevices(ctx); err != nil || len(uids) == 0 && !m.acceptsSecret(secret) {
 			return outsider, err
 		}
@@ -83,10 +85,12 @@ func (m mission) role(ctx context.Context, secret string) (role, error) {
 }
 
 func (m mission) acceptsSecret(secret string) bool {
-	return secret != "" && (hmac.Equal([]byte(secret), []byte(m.token())) || hmac.Equal(hashOf(m.in(), m.Name, secret), m.Password))
+	return secret != "" && (hmac.Equal([]byte(secret), []byte(m.token())) || hmac.Equal(hashOf(m.roomID(), m.Name, secret), m.Password))
 }
 
-// hashOf hashes a mission's password. People reuse passwords, and the room's members can read the item.
+// hashOf returns the salted hash under which a mission's password is stored. The password
+// itself is not stored, because all of the room's members can read the mission's items, and
+// people reuse passwords.
 func hashOf(in, name, password string) []byte {
 	key, err := pbkdf2.Key(sha256.New, password, []byte(guidOf(in, name, 0)), 50_000, 16)
 	if err != nil {
@@ -95,7 +99,8 @@ func hashOf(in, name, password string) []byte {
 	return key
 }
 
-// token returns the user's substitute for the password. Clients expect a token for every mission.
+// token returns the access token that the user's clients may send in place of the password.
+// Clients expect a token even for a mission without a password.
 func (m mission) token() string {
 	h := hmac.New(sha256.New, m.Password)
 	h.Write([]byte(m.guid() + m.s.Self().UID))
@@ -105,12 +110,13 @@ func (m mission) token() string {
 // subscriptions returns the mission's subscriptions, except any that somebody wrote in another
 // user's name.
 func (m mission) subscriptions(ctx context.Context) ([]record[subscription], error) {
-	list, err := liveRecords[subscription](ctx, m.s, m.in(), m.space(devices))
+	list, err := liveRecords[subscription](ctx, m.s, m.roomID(), m.space(devices))
 	return slices.DeleteFunc(list, func(r record[subscription]) bool { return !strings.HasPrefix(r.Key, r.Author.UID+" ") }), err
 }
 
 func deviceOf(r record[subscription]) string { return r.Key[len(r.Author.UID)+1:] }
 
+// ownDevices returns the uids of the user's devices that subscribe to the mission.
 func (m mission) ownDevices(ctx context.Context) (uids []string, err error) {
 	list, err := m.subscriptions(ctx)
 	for _, r := range list {
@@ -256,6 +262,8 @@ func (c call) invitee() (Person, grant, error) {
 	return p, grants[p.UID].decoded, err
 }
 
+// invite gives a person a role by invitation. It does nothing if the person already has a role
+// that is not marked as an invitation.
 func (c call) invite() error {
 	p, has, err := c.invitee()
 	if err != nil || has.Role != outsider && !has.Invited {
@@ -271,8 +279,8 @@ func (c call) invite() error {
 	return c.put(c.ctx, roles, p.UID, grant{Role: to, Invited: true, Creator: c.creator()})
 }
 
-// uninvite withdraws an open invitation. Clients delete their own invitation once they have seen
-// it; the user then keeps its role.
+// uninvite withdraws an open invitation. Clients also delete their own user's invitation after
+// they have seen it. In that case the user keeps the role that the invitation gave.
 func (c call) uninvite() error {
 	p, has, err := c.invitee()
 	if err != nil || !has.Invited {
@@ -301,7 +309,7 @@ func (m mission) invitations(ctx context.Context, uid string) ([]object, error) 
 	for _, r := range subscribed {
 		inside[r.Author.UID] = true
 	}
-	list, err := liveRecords[grant](ctx, m.s, m.in(), m.space(roles))
+	list, err := liveRecords[grant](ctx, m.s, m.roomID(), m.space(roles))
 	out := []object{}
 	for _, g := range list {
 		if g.decoded.Invited && !inside[g.Key] && (uid == "" || g.Key == uid) {
@@ -314,6 +322,7 @@ func (m mission) invitations(ctx context.Context, uid string) ([]object, error) 
 	return out, err
 }
 
+// invited responds with all open invitations to the mission.
 func (c call) invited() error {
 	list, err := c.invitations(c.ctx, "")
 	if err != nil {

@@ -21,7 +21,7 @@ const noticeTime = 20 * time.Second
 func Dests(e *cot.Event) (out []*cot.Element) {
 	if marti := e.Find("marti"); marti != nil {
 		for i := range marti.Children {
-			if d := &marti.Children[i]; d.Name == "dest" && named(d) != "" {
+			if d := &marti.Children[i]; d.Name == "dest" && missionOfDest(d) != "" {
 				out = append(out, d)
 			}
 		}
@@ -29,7 +29,10 @@ func Dests(e *cot.Event) (out []*cot.Element) {
 	return out
 }
 
-func named(dest *cot.Element) string { return cmp.Or(dest.Attr("mission-guid"), dest.Attr("mission")) }
+// missionOfDest returns the guid, or else the name, of the mission that a <dest> element addresses.
+func missionOfDest(dest *cot.Element) string {
+	return cmp.Or(dest.Attr("mission-guid"), dest.Attr("mission"))
+}
 
 // Take adds a device's event to the missions that it is addressed to. A deletion removes its object
 // from them.
@@ -39,7 +42,7 @@ func (s Service) Take(ctx context.Context, device string, e cot.Event) error {
 		return refuse(http.StatusBadRequest, "an event goes to 8 missions at most")
 	}
 	for _, dest := range dests {
-		m, _, err := s.authorize(ctx, named(dest), "", writer)
+		m, _, err := s.authorize(ctx, missionOfDest(dest), "", writer)
 		switch {
 		case err != nil:
 		case e.Type == "t-x-d-d":
@@ -60,20 +63,23 @@ func (s Service) ChatRoom(ctx context.Context, e cot.Event) (string, error) {
 	if len(dests) != 1 {
 		return "", refuse(http.StatusBadRequest, "a chat goes to one mission")
 	}
-	m, _, err := s.authorize(ctx, named(dests[0]), "", reader)
+	m, _, err := s.authorize(ctx, missionOfDest(dests[0]), "", reader)
 	if err == nil && m.closed() {
 		err = refuse(http.StatusForbidden, "all of its room would read it, and the mission is for fewer: write in a group of those people")
 	}
-	return m.in(), err
+	return m.roomID(), err
 }
 
-func (m mission) notice(kind, what, author string, children ...cot.Element) cot.Event {
+// notice returns a TAK Server notification about the mission. eventType is the CoT type, and
+// changeType is the type attribute of its <mission> element.
+func (m mission) notice(eventType, changeType, author string, children ...cot.Element) cot.Event {
 	now := m.s.Now().UTC().Truncate(time.Millisecond)
-	about := cot.E("mission", "type", what, "tool", m.tool(), "name", m.Name, "guid", m.guid(), "authorUid", author).With(children...)
-	return cot.Event{UID: rand.Text(), Type: kind, How: "h-g-i-g-o", Time: now, Start: now, Stale: now.Add(noticeTime), Point: cot.NoPoint, Detail: []cot.Element{about}}
+	about := cot.E("mission", "type", changeType, "tool", m.tool(), "name", m.Name, "guid", m.guid(), "authorUid", author).With(children...)
+	return cot.Event{UID: rand.Text(), Type: eventType, How: "h-g-i-g-o", Time: now, Start: now, Stale: now.Add(noticeTime), Point: cot.NoPoint, Detail: []cot.Element{about}}
 }
 
-// elements writes the plain values of a view as child elements.
+// elements converts the fields of a JSON object to XML elements, sorted by name. It omits lists
+// of strings.
 func elements(v object) (out []cot.Element) {
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		if _, list := v[name].([]string); !list {
@@ -102,23 +108,26 @@ func (m mission) fileNotice(r record[File]) cot.Event {
 	return m.contentNotice(r.Item, e.creator(), cot.E("contentResource").With(elements(e.resource())...))
 }
 
-// tell sends events to the user's subscribed devices, except the device but, which caused them. An
-// unidentified client gets them too, because it may be a subscriber.
-func (m mission) tell(ctx context.Context, but string, events ...cot.Event) error {
+// notifySubscribers sends events to the user's subscribed devices. It skips the device whose uid is
+// originUID, because that device caused the events. An unidentified client gets the events too,
+// because it may be a subscriber.
+func (m mission) notifySubscribers(ctx context.Context, originUID string, events ...cot.Event) error {
 	uids, err := m.ownDevices(ctx)
 	if err != nil || len(uids) == 0 {
 		return err
 	}
 	as, err := m.role(ctx, "")
 	if as != outsider {
-		m.s.Send(func(uid string) bool { return uid == "" || uid != but && slices.Contains(uids, uid) }, events...)
+		m.s.Send(func(uid string) bool { return uid == "" || uid != originUID && slices.Contains(uids, uid) }, events...)
 	}
 	return err
 }
 
 func everyClient(string) bool { return true }
 
-// Changed notifies the user's clients that an item was created, replaced or deleted.
+// Changed notifies the user's clients that an item was created, replaced or deleted. If the
+// item records the deletion of a mission, Changed also deletes the items that the user wrote in
+// that mission.
 func (s Service) Changed(ctx context.Context, it Item) error {
 	guid, part := it.Key, it.Space
 	if rest, ok := strings.CutPrefix(it.Space, drawers); ok {
@@ -134,7 +143,7 @@ func (s Service) Changed(ctx context.Context, it Item) error {
 		return s.deleteOwnItems(ctx, place{it.In, guid})
 	}
 	all, err := s.missions(ctx)
-	if i := slices.IndexFunc(all, func(m mission) bool { return m.in() == it.In && m.guid() == guid }); i >= 0 {
+	if i := slices.IndexFunc(all, func(m mission) bool { return m.roomID() == it.In && m.guid() == guid }); i >= 0 {
 		return all[i].changed(ctx, part, it)
 	}
 	return err
@@ -143,16 +152,20 @@ func (s Service) Changed(ctx context.Context, it Item) error {
 // partNotices are the types of the notices that only tell a client which part to fetch again.
 var partNotices = map[string]string{logs: "t-x-m-c-l", keywords: "t-x-m-c-k", layers: "t-x-m-c-h"}
 
+// changed notifies the user's clients of a changed item of this mission. part says what the
+// item stores: the mission's properties (heads), a role, a map object (marks), a file entry
+// (drawers), a log entry, a keyword or a layer. Properties written within a second of the
+// creation time count as the mission's creation.
 func (m mission) changed(ctx context.Context, part string, it Item) error {
 	switch part {
 	case heads:
 		if m.item.Changed.Sub(m.Created).Abs() > time.Second {
-			return m.tell(ctx, "", m.notice("t-x-m-c-m", "CHANGE", it.Author.UID))
+			return m.notifySubscribers(ctx, "", m.notice("t-x-m-c-m", "CHANGE", it.Author.UID))
 		}
 		if !m.InviteOnly {
 			m.s.Send(everyClient, m.notice("t-x-m-n", "CREATE", m.Creator))
 		}
-		grants, err := m.grants(ctx) // an invitation may have arrived before the head
+		grants, err := m.grants(ctx) // an invitation may have arrived before the mission's properties
 		if g := grants[m.s.Self().UID]; g.decoded.Invited {
 			m.granted(g)
 		}
@@ -168,18 +181,18 @@ func (m mission) changed(ctx context.Context, part string, it Item) error {
 			return nil
 		}
 		if k.gone() {
-			return m.tell(ctx, "", m.markNotice(k))
+			return m.notifySubscribers(ctx, "", m.markNotice(k))
 		}
 		if it.Author.UID != m.s.Self().UID {
 			r.decoded.Creator = ""
 		}
-		return m.tell(ctx, r.decoded.Creator, k.event, m.markNotice(k))
-	case drawers: // announced only once it is here: a client fetches it immediately
-		if r, ok := read[File](it); ok && (it.gone() || m.s.Here(ctx, m.in(), entryOf(r).File)) {
-			return m.tell(ctx, "", m.fileNotice(r))
+		return m.notifySubscribers(ctx, r.decoded.Creator, k.event, m.markNotice(k))
+	case drawers: // a new file is announced only when its content has arrived, because a client fetches it immediately
+		if r, ok := read[File](it); ok && (it.gone() || m.s.Here(ctx, m.roomID(), entryOf(r).File)) {
+			return m.notifySubscribers(ctx, "", m.fileNotice(r))
 		}
 	case logs, keywords, layers:
-		return m.tell(ctx, "", m.notice(partNotices[part], "CHANGE", it.Author.UID))
+		return m.notifySubscribers(ctx, "", m.notice(partNotices[part], "CHANGE", it.Author.UID))
 	}
 	return nil
 }
@@ -194,8 +207,9 @@ func (m mission) granted(g record[grant]) {
 	m.s.Send(everyClient, e)
 }
 
-// Arrived is called when a room's file has arrived completely. It notifies the subscribers of the
-// missions that list the file, and reports whether any drawer lists it.
+// Arrived is called when a room's file has arrived completely. It notifies the subscribers of
+// the missions that list the file. It reports whether the file is in any drawer, that is, in
+// the file list of the room or of one of its missions.
 func (s Service) Arrived(ctx context.Context, in, name string, size int64) (kept bool, err error) {
 	fits := func(r record[File]) bool { return r.decoded.Name == name && r.decoded.Size == size }
 	own, err := liveRecords[File](ctx, s, in, roomsDrawer)
@@ -206,8 +220,8 @@ func (s Service) Arrived(ctx context.Context, in, name string, size int64) (kept
 	all, err := s.missions(ctx)
 	for _, m := range all {
 		files, err := liveRecords[File](ctx, s, in, m.drawer().space)
-		if i := slices.IndexFunc(files, fits); i >= 0 && m.in() == in {
-			kept, err = true, m.tell(ctx, "", m.fileNotice(files[i]))
+		if i := slices.IndexFunc(files, fits); i >= 0 && m.roomID() == in {
+			kept, err = true, m.notifySubscribers(ctx, "", m.fileNotice(files[i]))
 		}
 		if err != nil {
 			return kept, err

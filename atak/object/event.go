@@ -15,7 +15,8 @@ import (
 	"outrider/atak/cot"
 )
 
-// Space is the space of the shared items that hold map objects. An item's key is the object's uid.
+// Space is the namespace of the shared items (replicated key-value entries) that hold map
+// objects. An item's key is the object's uid.
 const Space = "map"
 
 // MaxBody is the size limit of a packed object in bytes, which is that of an item.

@@ -9,8 +9,9 @@ import (
 	"outrider/atak/cot"
 )
 
-// A simple map has no form for a 9-line. So its fields are shown before the remarks, one "name:
-// value" line each, under the names that clients use.
+// A 9-line is the standard request for a medical evacuation. A simple map, such as the web
+// app's, has no form for it, so its fields are shown before the remarks: one "name: value" line
+// each, under the names that TAK clients use.
 
 // NineLine is the type of a request for evacuation.
 const NineLine = "b-r-f-h-c"

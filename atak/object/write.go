@@ -32,16 +32,16 @@ var alerts = map[string]string{"b-a-o-tbl": "911 Alert", "b-a-o-pan": "Ring The 
 
 var typeForm = regexp.MustCompile(`^\w+(-\w+)*$`)
 
-// check validates an edited object. It may exceed a limit as far as its previous version did,
-// because TAK clients can create larger objects than the web app.
-func (o Object) check(was Object) error {
+// check validates an edited object. If the previous version exceeded a limit, the new one may
+// exceed it by as much, because TAK clients can create larger objects than the web app.
+func (o Object) check(previous Object) error {
 	least, path := map[Kind]int{Line: 2, Route: 2, Area: 3}[o.Kind]
 	_, colour := argb(o.Colour)
 	_, fill := argb(o.Fill)
 	switch n := len(o.Points); {
 	case types[o.Kind] == "":
 		return invalid("kind is marker, line, area, circle, route or emergency")
-	case path && (n < least || n > max(MaxPoints, len(was.Points))):
+	case path && (n < least || n > max(MaxPoints, len(previous.Points))):
 		return invalid("this kind has %d to %d points", least, MaxPoints)
 	case !path && n != 1:
 		return invalid("this kind has one point")
@@ -49,35 +49,36 @@ func (o Object) check(was Object) error {
 		return invalid("a point is [latitude, longitude], in degrees on Earth")
 	case o.Kind == Circle && !(o.Radius > 0 && o.Radius <= maxRadius):
 		return invalid("a circle has a radius above 0 and of at most %.0f m", maxRadius)
-	case len(o.Label) > max(MaxLabel, len(was.Label)) || len(o.Remarks) > max(MaxRemarks, len(was.Remarks)):
+	case len(o.Label) > max(MaxLabel, len(previous.Label)) || len(o.Remarks) > max(MaxRemarks, len(previous.Remarks)):
 		return invalid("a label has at most %d bytes, remarks %d", MaxLabel, MaxRemarks)
 	case o.Colour != "" && !colour || o.Fill != "" && !fill:
 		return invalid("a colour is written #rrggbb")
-	case o.Type != was.Type && !typeForm.MatchString(o.Type):
+	case o.Type != previous.Type && !typeForm.MatchString(o.Type):
 		return invalid("type is a CoT type, such as a-h-G")
 	}
 	return nil
 }
 
-// Event returns the object as an event dated now. If old is not nil, the result keeps every detail
-// of old that the object does not change.
+// Event returns the object as an event with the given time. The parameter "old" is the object's
+// previous event, or nil. The result keeps every detail of the previous event that the object
+// does not change.
 func (o Object) Event(uid string, old *cot.Event, now time.Time) (cot.Event, error) {
-	var was Object
+	var previous Object
 	e := cot.Event{UID: uid, How: "h-g-i-g-o", Point: cot.NoPoint}
 	if old != nil {
-		was, e = Of(old), *old
+		previous, e = Of(old), *old
 		e.Detail = clone(e.Detail)
 	} else if o.Kind != Emergency {
 		e.Detail = []cot.Element{cot.E("archive")}
 	}
-	moved := o.Kind != was.Kind || !slices.Equal(o.Points, was.Points)
-	if o.Kind == was.Kind {
-		o.Type = cmp.Or(o.Type, was.Type)
+	moved := o.Kind != previous.Kind || !slices.Equal(o.Points, previous.Points)
+	if o.Kind == previous.Kind {
+		o.Type = cmp.Or(o.Type, previous.Type)
 	}
-	if o.Type == "" || o.Type == was.Type && (o.Kind != was.Kind || moved && o.Type == "u-d-r") { // a rectangle with a moved corner is no longer a rectangle
+	if o.Type == "" || o.Type == previous.Type && (o.Kind != previous.Kind || moved && o.Type == "u-d-r") { // a rectangle with a moved corner is no longer a rectangle
 		o.Type = types[o.Kind]
 	}
-	if err := o.check(was); err != nil {
+	if err := o.check(previous); err != nil {
 		return e, err
 	}
 	now = now.UTC().Truncate(time.Millisecond)
@@ -85,16 +86,16 @@ func (o Object) Event(uid string, old *cot.Event, now time.Time) (cot.Event, err
 	e.Time = now
 	e.Start = now
 	e.Stale = cmp.Or(o.Stale, now.Add(defaultValidity))
-	if o.Type != was.Type {
+	if o.Type != previous.Type {
 		drop(&e, "usericon") // the icon would still show the old type
 	}
-	if o.Kind != was.Kind {
+	if o.Kind != previous.Kind {
 		drop(&e, "shape", "link_attr", "emergency")
 	}
 	if moved {
 		o.place(&e)
 	}
-	o.describe(&e, was)
+	o.describe(&e, previous)
 	if Of(&e).Kind != o.Kind {
 		return e, invalid("its type or points are not those of its kind")
 	}
@@ -185,26 +186,26 @@ func waypoint(point string, i, n int) cot.Element {
 	return cot.E("link", "uid", fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), "callsign", name, "type", kind, "point", point, "remarks", "", "relation", "c")
 }
 
-// describe writes the texts, colours and sizes that differ from was.
-func (o Object) describe(e *cot.Event, was Object) {
-	d, anew := &e.Detail, o.Kind != was.Kind || o.Type != was.Type
-	if o.Label != was.Label {
+// describe writes to e the texts, colours and sizes that differ from the previous version.
+func (o Object) describe(e *cot.Event, previous Object) {
+	d, anew := &e.Detail, o.Kind != previous.Kind || o.Type != previous.Type
+	if o.Label != previous.Label {
 		ensureElement(d, "contact", "callsign", o.Label)
 	}
-	switch changed := o.Remarks != was.Remarks; {
+	switch changed := o.Remarks != previous.Remarks; {
 	case o.Type == NineLine && (changed || anew):
 		remarks := takeFields(e, o.Remarks)
 		ensureElement(d, "remarks").Text = remarks
 	case changed:
 		ensureElement(d, "remarks").Text = o.Remarks
 	}
-	if o.Type == NineLine && (anew || o.Label != was.Label) {
+	if o.Type == NineLine && (anew || o.Label != previous.Label) {
 		ensureElement(d, medevac, "title", o.Label)
 	}
-	if fill, _ := argb(cmp.Or(o.Fill, "#00000000")); !strings.EqualFold(o.Fill, was.Fill) {
+	if fill, _ := argb(cmp.Or(o.Fill, "#00000000")); !strings.EqualFold(o.Fill, previous.Fill) {
 		ensureElement(d, "fillColor", "value", fill)
 	}
-	if o.Kind == Circle && o.Radius != was.Radius {
+	if o.Kind == Circle && o.Radius != previous.Radius {
 		ensureElement(&ensureElement(d, "shape").Children, "ellipse", "major", decimal(o.Radius), "minor", decimal(o.Radius), "angle", "360")
 	}
 	if o.Kind == Emergency && anew {
@@ -213,7 +214,7 @@ func (o Object) describe(e *cot.Event, was Object) {
 	if o.Kind == Route && anew {
 		ensureElement(d, "link_attr", "method", "Walking", "direction", "Infil", "routetype", "Primary", "order", "Ascending Check Points", "prefix", "CP")
 	}
-	if anew || !strings.EqualFold(o.Colour, was.Colour) {
+	if anew || !strings.EqualFold(o.Colour, previous.Colour) {
 		o.paint(e)
 	}
 }

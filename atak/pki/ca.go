@@ -187,8 +187,8 @@ func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
 	return cert, key, err
 }
 
-// Sign issues a client certificate for key. Its subject names no user, because TLS 1.2 sends it
-// unencrypted.
+// Sign issues a client certificate for a public key. The certificate's subject names no user,
+// because TLS 1.2 sends certificates unencrypted.
 func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error) {
 	value, err := asn1.Marshal(credentialDER{string(c.User), c.Secret[:]})
 	serial, ok := new(big.Int).SetString(c.Serial, 16)

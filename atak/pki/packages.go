@@ -24,7 +24,7 @@ type Enrolment struct {
 	Host       string // where clients reach this node
 	StreamPort uint16
 	Layout     Layout
-	Profile    *Profile // further settings, or nil; its maps are sent when the client connects
+	Profile    *Profile // further settings, or nil; the profile's maps are not in the package, but are sent when the client connects
 }
 
 // A Layout is the format of a connection package, which depends on the client.
@@ -101,9 +101,9 @@ func (ca *CA) ConnectionPackage(e Enrolment) ([]byte, error) {
 	return e.pack("outrider-"+e.Credential.Serial, name, pref, datapkg.File{Path: name + "-ca.p12", Data: trust}, datapkg.File{Path: name + ".p12", Data: client})
 }
 
-// TrustPackage returns the package that a client imports before it enrols: the CA and the server's
-// address. It holds no secret, but must be delivered unaltered, because whoever replaces it
-// receives the one-time password.
+// TrustPackage returns the package that a client imports before it enrols: the CA and the
+// server's address. The package holds no secret, but must be delivered unaltered. An attacker
+// who replaced it could pose as the server and receive the one-time password.
 func (ca *CA) TrustPackage(e Enrolment) ([]byte, error) {
 	if err := errors.Join(CheckHost(e.Host), e.Layout.Check()); err != nil {
 		return nil, err

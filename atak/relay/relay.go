@@ -32,8 +32,8 @@ type Relay struct {
 
 	mu      sync.Mutex
 	clients []*client
-	kept    map[string]kept
-	swept   time.Time
+	kept    map[string]kept // the newest event of each uid, replayed to a client that connects
+	swept   time.Time       // when stale events were last deleted
 }
 
 type kept struct {
@@ -96,6 +96,7 @@ func (r *Relay) refuse(c *client, kind stream.Kind, reason stream.Reason, why st
 	c.put(stream.Notice("An event was refused and not sent: " + why))
 }
 
+// enter adds a client, and replays the stored events to it.
 func (r *Relay) enter(c *client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -19,10 +19,10 @@ const (
 	TypeAnswer  = "t-x-takp-r"
 )
 
-// Now returns an event with the current time and no location, which goes stale after holds.
-func Now(uid, kind string, holds time.Duration, detail ...cot.Element) cot.Event {
+// Now returns an event with the current time and no location, which goes stale after lifetime.
+func Now(uid, kind string, lifetime time.Duration, detail ...cot.Element) cot.Event {
 	now := time.Now().UTC().Truncate(time.Millisecond)
-	return cot.Event{UID: uid, Type: kind, How: "m-g", Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
+	return cot.Event{UID: uid, Type: kind, How: "m-g", Time: now, Start: now, Stale: now.Add(lifetime), Point: cot.NoPoint, Detail: detail}
 }
 
 // Control returns an event for the negotiation of the protocol version.

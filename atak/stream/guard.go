@@ -6,19 +6,19 @@ import (
 )
 
 // Guard limits a listener's open connections, in total and per source address. It closes each
-// connection beyond a limit, and calls over for it.
-func Guard(l net.Listener, all, maxPerSource int, over func()) net.Listener {
-	return &guard{Listener: l, maxTotal: all, maxPerSource: maxPerSource, over: over, by: make(map[string]int)}
+// connection beyond a limit, and calls onRefused for it.
+func Guard(l net.Listener, maxTotal, maxPerSource int, onRefused func()) net.Listener {
+	return &guard{Listener: l, maxTotal: maxTotal, maxPerSource: maxPerSource, onRefused: onRefused, by: make(map[string]int)}
 }
 
 type guard struct {
 	net.Listener
 	maxTotal, maxPerSource int
-	over                   func()
+	onRefused              func()
 
-	mu  sync.Mutex
-	all int
-	by  map[string]int
+	mu    sync.Mutex
+	total int            // open connections
+	by    map[string]int // open connections by source address
 }
 
 // Accept returns the next connection that is within the limits.
@@ -30,15 +30,15 @@ func (g *guard) Accept() (net.Conn, error) {
 		}
 		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 		g.mu.Lock()
-		full := g.all >= g.maxTotal || g.by[host] >= g.maxPerSource
+		full := g.total >= g.maxTotal || g.by[host] >= g.maxPerSource
 		if !full {
-			g.all, g.by[host] = g.all+1, g.by[host]+1
+			g.total, g.by[host] = g.total+1, g.by[host]+1
 		}
 		g.mu.Unlock()
 		if !full {
 			return &guarded{Conn: c, leave: sync.OnceFunc(func() { g.leave(host) })}, nil
 		}
-		g.over()
+		g.onRefused()
 		c.Close()
 	}
 }
@@ -46,7 +46,7 @@ func (g *guard) Accept() (net.Conn, error) {
 func (g *guard) leave(host string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.all--
+	g.total--
 	g.by[host]--
 	if g.by[host] == 0 {
 		delete(g.by, host)

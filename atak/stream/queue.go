@@ -14,12 +14,12 @@ import (
 // Limits of a Queue.
 const (
 	MaxQueue = 4096    // events that wait for one reader
-	MaxBytes = 4 << 20 // and their bytes
+	MaxBytes = 4 << 20 // bytes of those events
 
-	maxAnswers = MaxQueue / 4 // of those events, notices added by Answer
+	maxAnswers = MaxQueue / 4 // how many of the events may be notices added by Answer
 
 	lagTime      = 2 * time.Second       // a reader lags once its oldest event has waited this long
-	gatherTime   = 10 * time.Millisecond // between partial batches: a write costs more than many events
+	gatherTime   = 10 * time.Millisecond // pause after a partial batch, to gather more events: one write costs more than many events in a batch
 	burst        = 8                     // writes that may skip gatherTime after an idle period
 	batchBytes   = 32 << 10
 	writeTime    = 20 * time.Second // timeout of a write, plus the time for its bytes at minWriteRate
@@ -27,12 +27,14 @@ const (
 )
 
 // A Queue is the bounded send queue of one connection. Any goroutine may add packets, and one
-// goroutine runs Write. The package comment says what is dropped when the reader lags.
+// goroutine runs Write. When the reader (the connection's other end) lags, the queue drops
+// positions: first superseded ones, then the oldest. If that is not enough, the queue overflows
+// and the connection is closed.
 type Queue struct {
 	losses *Losses
 	tell   func(text string)
 	wake   chan struct{}
-	pool   *pool
+	pool   *pool // memory limit that all queues share; nil unless the process has a small memory cap
 
 	mu             sync.Mutex
 	list           []waiting
@@ -40,7 +42,7 @@ type Queue struct {
 	writing        []*Packet // taken from list, and still counted by the pool
 	conn           net.Conn  // nil before Write
 	ended          bool
-	thinned        time.Time
+	thinned        time.Time     // when superseded positions were last dropped
 	shedPositions  int           // positions dropped since the last report
 	answers        int           // notices from Answer in list
 	droppedAnswers int           // notices from Answer dropped since the last report
@@ -50,7 +52,7 @@ type Queue struct {
 type waiting struct {
 	*Packet
 	since  time.Time
-	answer bool
+	answer bool // added by Answer
 }
 
 // NewQueue returns an empty Queue. Write calls tell with notices for the reader about dropped events.
@@ -62,8 +64,8 @@ func NewQueue(losses *Losses, tell func(text string)) *Queue {
 	return q
 }
 
-// Put adds a packet. It reports, once, that the queue has overflowed: the caller
-// then closes the connection.
+// Put adds a packet. It returns true for the one packet that makes the queue overflow, and the
+// caller must then close the connection.
 func (q *Queue) Put(p *Packet) (overflow bool) {
 	defer q.pool.trim()
 	q.mu.Lock()
@@ -71,9 +73,9 @@ func (q *Queue) Put(p *Packet) (overflow bool) {
 	return q.put(p, false)
 }
 
-// Answer adds the notice of a refusal, which a program may cause a thousand times a second. Such
-// notices never overflow the queue or displace a chat: beyond a limit they are only counted, and
-// the reader is told their number.
+// Answer adds a notice that an event was refused. A program may cause a thousand refusals a
+// second, so such notices never overflow the queue or displace a chat. Beyond a limit they are
+// only counted, and the reader is told their number.
 func (q *Queue) Answer(p *Packet) {
 	defer q.pool.trim()
 	q.mu.Lock()
@@ -147,7 +149,8 @@ func (q *Queue) shed(drop func(waiting) bool) {
 	}
 }
 
-// shrink frees memory for the pool: it drops old positions, or else closes the connection.
+// shrink frees memory for the shared pool. It drops old positions or, if there are none, closes
+// the connection.
 func (q *Queue) shrink() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -205,6 +208,7 @@ func (q *Queue) end() {
 	q.release()
 }
 
+// release wakes the callers of Pace if the queue has room again.
 func (q *Queue) release() {
 	if q.room != nil && !q.busy() {
 		close(q.room)

@@ -12,9 +12,9 @@ import (
 // refrainTime is how long repetitions of a notice appear as one line in a device's chat.
 const refrainTime = 5 * time.Minute
 
-// A Refrain assigns message ids to one connection's notices about automatically repeated events.
-// Each refusal causes a notice, and a device shows one line per id, so equal texts share an id for
-// refrainTime.
+// A Refrain assigns message ids to one connection's notices about automatically repeated
+// events. Each refused event causes a notice, but a device shows only one line per message id.
+// Equal texts therefore get the same id for refrainTime, so that they do not flood the chat.
 type Refrain struct {
 	salt  string
 	since time.Time

@@ -40,13 +40,13 @@ type Packet struct {
 
 	size     int
 	position bool
-	switches bool // later packets are written as version 1 frames
+	switches bool // later packets are written as frames of TAK protocol version 1 (protobuf)
 	forms    [2]struct {
 		once  sync.Once
 		bytes []byte
 	}
 
-	queued, cost int // number of queue entries, and bytes; guarded by the pool's lock
+	queued, cost int // number of queue entries, and bytes, that the shared memory pool counts for it; guarded by the pool's lock
 }
 
 // Pack returns a Packet for an event.
@@ -54,7 +54,8 @@ func Pack(e cot.Event) *Packet {
 	return &Packet{Event: e, size: 512 + len(e.UID) + sizeOf(e.Detail), position: IsPosition(&e)}
 }
 
-// Switch returns the last packet of version 0. All later packets are written as version 1 frames.
+// Switch returns the last packet that a connection writes in TAK protocol version 0 (XML). All
+// later packets are written as version 1 (protobuf) frames.
 func Switch(e cot.Event) *Packet {
 	p := Pack(e)
 	p.switches = true
@@ -90,7 +91,8 @@ func (p *Packet) frame() []byte {
 	return f.bytes
 }
 
-// Parse decodes a message. For a client's <auth> it sets auth and returns only the device's uid.
+// Parse decodes a message. If the message is a client's <auth> element, the boolean result is
+// true and the event holds only the device's uid.
 func Parse(m tak.Message) (e cot.Event, auth bool, err error) {
 	if len(m.Data) > 8<<10 {
 		defer memory.Job(32 * int64(len(m.Data)))() // a tag's attributes are decoded before they can be counted
@@ -108,7 +110,7 @@ func Parse(m tak.Message) (e cot.Event, auth bool, err error) {
 	return e, false, err
 }
 
-// Patient returns a message reader for c that fails if nothing arrives for the time idle.
+// Patient returns a message reader for c that fails if nothing arrives for the given duration.
 func Patient(c net.Conn, idle time.Duration) *tak.Reader {
 	return tak.NewReader(idleTimeoutConn{c, idle})
 }

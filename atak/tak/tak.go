@@ -85,8 +85,8 @@ func (r *Reader) reserve() error {
 	return err
 }
 
-// Release returns the last message's share of the memory budget, as Next does too.
-// A process that has set a cap must call it when it stops reading.
+// Release returns the last message's share of the memory budget, as Next also does. In a
+// process with a memory cap, the caller must call Release when it stops reading.
 func (r *Reader) Release() {
 	if r.release != nil {
 		(*r.release)()
@@ -189,8 +189,8 @@ func (r *Reader) document() (Message, error) {
 	}
 }
 
-// An endTagScanner finds a message's end tag, one byte at a time. inside is set once the tag's name
-// has been read.
+// An endTagScanner finds a message's end tag, one byte at a time. The field "inside" is set
+// when the tag's name has been read.
 type endTagScanner struct{ inside bool }
 
 var endTags = [][]byte{[]byte("</event"), []byte("</auth")}
@@ -207,8 +207,9 @@ func (e *endTagScanner) step(b []byte) bool {
 	}
 }
 
-// Datagram returns the message in a UDP datagram. The message aliases b. In version 1 the payload
-// follows 0xBF 0x01 0xBF. has is false for a payload that only announces protocol versions.
+// Datagram returns the message in a UDP datagram. The message aliases b. In version 1 the
+// payload follows 0xBF 0x01 0xBF. The boolean result is false for a payload that only announces
+// protocol versions.
 func Datagram(b []byte) (m Message, has bool) {
 	payload, proto := bytes.CutPrefix(b, []byte{magic, 1, magic})
 	if !proto {
@@ -230,5 +231,6 @@ func AppendFrame(b, payload []byte) []byte {
 
 const declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 
-// AppendDocument adds a version 0 message to b: nothing may follow </event>.
+// AppendDocument adds a version 0 message to b. It adds no newline, because nothing may follow
+// </event>.
 func AppendDocument(b, event []byte) []byte { return append(append(b, declaration...), event...) }
