@@ -44,14 +44,14 @@ type Deps struct {
 	Node     identity.NodeID
 	Key      identity.PrivateKey // the node's private key
 	Folder   string              // the bridge's directory
-	Shelf    *keep.Shelf
+	Shelf    *keep.Shelf         // keeps backup copies of important files
 	Chat     *users.Service
 	Cameras  func(identity.UserID) ([]string, error)
 	Unlocks  *Unlocks
 	Users    Users
 	Roster   Roster
 	Policies chat.Policies
-	Clear    func(identity.Conversation) bool // whether a policy lets it be exported unencrypted
+	Clear    func(identity.Conversation) bool // whether a policy lets a conversation's content be exported unencrypted
 	Hosts    func() []string                  // the names and addresses at which others reach this machine, best first
 	Now      func() time.Time
 	Log      *slog.Logger
@@ -82,7 +82,7 @@ type Bridge struct {
 	node  Deps
 	ca    *atak.CA
 	srv   *atak.Server
-	door  *enrol.Door
+	door  *enrol.Door // the listener at which devices enrol with a one-time password
 	feeds []*feed.Feed
 
 	invited pendingInvitations
@@ -202,7 +202,7 @@ func (b *Bridge) clientPath(serial string) string {
 	return filepath.Join(b.node.Folder, "clients", serial)
 }
 
-// Open unlocks the user a certificate was issued for.
+// Open unlocks the user for whom a certificate was issued. It implements atak.Accounts.
 func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error) {
 	user, err := identity.ParseUserID(string(c.User))
 	if err != nil {
@@ -231,7 +231,7 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	}
 	keks = append([][32]byte{keys.KEK}, keks...)
 	keys.KEK = keks[len(keks)-1]
-	s, err := b.node.Unlocks.take(user, func() (*users.Session, error) { return b.node.Chat.UnlockKeys(ctx, user, keys) })
+	s, err := b.node.Unlocks.acquire(user, func() (*users.Session, error) { return b.node.Chat.UnlockKeys(ctx, user, keys) })
 	switch {
 	case errors.Is(err, errBarred):
 		return nil, fmt.Errorf("TAK client: %w", err)
@@ -239,7 +239,7 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 		return nil, fmt.Errorf("TAK client: the user's keys do not open, enrol the client again: %w", err)
 	}
 	if !b.inGoodStanding(user) { // a revoked device is detected only once its keys are unlocked
-		b.node.Unlocks.give(user)
+		b.node.Unlocks.release(user)
 		return nil, atak.ErrRefused
 	}
 	b.viewers.add(user, c)
@@ -273,8 +273,10 @@ func (b *Bridge) permitted(user identity.UserID) error {
 	return b.allowed(user)
 }
 
+// inGoodStanding reports whether a user is in the roster and is not frozen, revoked or an
+// expired guest.
 func (b *Bridge) inGoodStanding(user identity.UserID) bool {
 	u, ok := b.node.Roster.User(user)
-	expiredGuest := u.Ended && u.Roles&identity.RoleGuest != 0 // a member's certificate will be renewed
+	expiredGuest := u.Ended && u.Roles&identity.RoleGuest != 0 // only guests are refused: a member's expired certificate will be renewed
 	return ok && !u.Frozen && !expiredGuest && !b.node.Roster.Revoked(user)
 }

@@ -10,6 +10,8 @@ import (
 	"outrider/node/api/wire"
 )
 
+// feeds returns the feeds that the settings configure. A feed connects a group to an outside
+// source or consumer of CoT events.
 func (d Deps) feeds() (out []*feed.Feed) {
 	for _, spec := range d.Settings.Feeds() {
 		out = append(out, &feed.Feed{Spec: spec, Dir: filepath.Dir(d.Folder), Pins: d.Folder})

@@ -33,7 +33,8 @@ func (e *refusal) Hint() string  { return e.hint }
 func (e *refusal) Unwrap() error { return e.class }
 
 // Enroll issues a certificate for a hosted user and returns the connection package. The user's
-// password unlocks the keys once, so that they can be encrypted with the certificate's secret.
+// password is needed only here: it unlocks the user's keys, so that a copy of them can be
+// encrypted with the certificate's secret.
 func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient, error) {
 	at, err := b.enrolment(e.Host, e.Layout)
 	if err != nil {
@@ -43,7 +44,7 @@ func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient,
 	if err != nil {
 		return nil, TAKClient{}, err
 	}
-	profile, _ := b.profile(g.user) // only its maps can fail, and a package has none
+	profile, _ := b.profile(g.user) // only listing the profile's maps can fail, and a connection package includes no maps
 	at.Credential = g.cred
 	at.Callsign = g.name
 	at.Profile = &profile
@@ -64,7 +65,7 @@ type grant struct {
 	cred     atak.Credential
 	user     identity.UserID
 	name     string
-	wrap     []byte
+	wrap     []byte // the user's keys, encrypted with the certificate's secret
 	keystore []byte // the keystore that the password unlocked
 }
 
@@ -72,6 +73,8 @@ func (g grant) client() TAKClient {
 	return TAKClient{ID: g.cred.Serial, User: g.user, Name: g.name, Since: time.Now()}
 }
 
+// grant unlocks the requested user's keys with the password, and prepares a grant for a new
+// certificate.
 func (b *Bridge) grant(ctx context.Context, e NewTAKClient) (grant, error) {
 	hosted := b.node.Chat.Hosted()
 	found := typed.Named(hosted, func(h chat.Hosted) string { return h.Name }, e.Name)
@@ -140,8 +143,8 @@ func (b *Bridge) enrolment(host, layout string) (atak.Enrolment, error) {
 	return atak.Enrolment{Node: strings.TrimSpace(b.node.Node.Short()), Host: host, StreamPort: stream.Port(), Layout: atak.Layout(layout)}, err
 }
 
-// serialLength is the length of a client file's name, which distinguishes it from other files in
-// its directory.
+// serialLength is the length of a certificate's serial number in hexadecimal, which is the name
+// of its client file. Files with names of another length are not client files.
 const serialLength = 32
 
 // Clients lists the valid certificates.
@@ -171,8 +174,8 @@ func (b *Bridge) Clients(context.Context) ([]TAKClient, error) {
 	return out, nil
 }
 
-// Withdraw invalidates a certificate and disconnects its user's clients. Those with another
-// certificate reconnect.
+// Withdraw invalidates a certificate and disconnects all of its user's clients. Clients that
+// have another certificate reconnect.
 func (b *Bridge) Withdraw(_ context.Context, id string) error {
 	if b == nil {
 		return errOff

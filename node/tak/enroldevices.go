@@ -18,7 +18,8 @@ import (
 
 var _ devices.Bridge = (*Bridge)(nil)
 
-func asked(c wire.NewTAKClient) NewTAKClient {
+// requestOf converts a request from its API form.
+func requestOf(c wire.NewTAKClient) NewTAKClient {
 	return NewTAKClient{Name: c.Name, Password: []byte(c.Password), Host: c.Host, Layout: c.Layout}
 }
 
@@ -61,18 +62,19 @@ func (b *Bridge) Trust(host, layout string) ([]byte, error) {
 
 // Package is like Enroll, with the web app's types.
 func (b *Bridge) Package(ctx context.Context, c wire.NewTAKClient) (wire.TAKPackage, error) {
-	pkg, made, err := b.Enroll(ctx, asked(c))
+	pkg, made, err := b.Enroll(ctx, requestOf(c))
 	return wire.TAKPackage{ID: made.ID, Package: pkg, Host: made.Host}, err
 }
 
-// Invite returns a one-time password for a user's client. Until it is used, the certificate's
-// secret and the keys encrypted with it exist only in memory.
+// Invite returns a one-time password with which a user's client can enrol. Until the password
+// is used, the certificate's secret and the keys encrypted with that secret exist only in
+// memory.
 func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitation, error) {
 	e, err := b.enrolment(c.Host, c.Layout)
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
-	g, err := b.grant(ctx, asked(c))
+	g, err := b.grant(ctx, requestOf(c))
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}

@@ -15,10 +15,11 @@ import (
 	"outrider/store/keep"
 )
 
-// The gateway is the user in whose name feeds without a certificate send. It is a TAK client whose
-// credential the node stores itself: user, serial number and secret, concatenated and encrypted
-// with the node's key. The node needs that key to start unattended, so anybody who takes its whole
-// data directory can read what this one user can.
+// The gateway is the user in whose name feeds (outside sources of CoT events) send if they have
+// no certificate of their own. The gateway is a TAK client whose credential the node stores
+// itself: user, serial number and secret, concatenated and encrypted with the node's key. The
+// node must be able to read that key to start unattended, so anybody who takes the whole data
+// directory can read everything that the gateway user can.
 
 const gatewaySize = 16 + 16 + 32
 
@@ -29,7 +30,7 @@ func (b *Bridge) Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClie
 	if b == nil {
 		return wire.TAKClient{}, errOff
 	}
-	g, err := b.grant(ctx, asked(c))
+	g, err := b.grant(ctx, requestOf(c))
 	if err != nil {
 		return wire.TAKClient{}, err
 	}
@@ -51,6 +52,7 @@ func (b *Bridge) gatewayKey() [32]byte {
 	return identity.Derive(b.node.Key.Seed(), identity.LabelTAKGateway)
 }
 
+// keepGateway encrypts and stores the gateway's credential.
 func (b *Bridge) keepGateway(raw []byte) error {
 	return keep.Supersede(b.gatewayPath(), identity.Seal(b.gatewayKey(), raw, identity.LabelTAKGateway.Prefix()), b.node.Shelf)
 }
@@ -65,7 +67,7 @@ func (b *Bridge) sealGateway() error {
 
 func (b *Bridge) gatewayCredential() (atak.Credential, error) {
 	raw, err := os.ReadFile(b.gatewayPath())
-	if err == nil && len(raw) != gatewaySize { // a full disk may have left it unsealed
+	if err == nil && len(raw) != gatewaySize { // a file of exactly gatewaySize is unencrypted: a full disk may have prevented sealGateway
 		raw, err = identity.Open(b.gatewayKey(), raw, identity.LabelTAKGateway.Prefix())
 	}
 	if err != nil || len(raw) != gatewaySize {

@@ -17,6 +17,8 @@ var (
 	_ atak.Tracker = (*account)(nil)
 )
 
+// SendTyped implements atak.Filer. It sends a file with its own media type. The parameter
+// "once" is an idempotency key.
 func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.File, once string, r io.Reader) (atak.MessageID, error) {
 	id, err := u.address(to)
 	if err != nil {
@@ -29,7 +31,8 @@ func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }
 
-// MessageKey returns the key that binds the bridge's copy of a file to its message.
+// MessageKey returns the key with which the bridge encrypts its copy of a message's file. When
+// the message is gone, so is the key, and the error is atak.ErrNotFound.
 func (u *account) MessageKey(id string) (key [32]byte, err error) {
 	m, err := chat.ParseMessageID(id)
 	if err != nil {
@@ -42,7 +45,8 @@ func (u *account) MessageKey(id string) (key [32]byte, err error) {
 	return key, u.failed(err)
 }
 
-// Files scans the whole conversation, because a saved file may be its oldest message.
+// Files lists a conversation's messages that have a file. It scans the whole conversation,
+// because a file that members have saved may be in the oldest message.
 func (u *account) Files(ctx context.Context, in atak.ConversationID) (out []atak.Message, err error) {
 	convs, err := u.session.Conversations(ctx)
 	for _, c := range convs {

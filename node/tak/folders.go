@@ -9,8 +9,9 @@ import (
 	"outrider/node/folder"
 )
 
-// packaged converts a folder to a data package that contains one zip file: devices cannot open tar,
-// and a folder may have more entries than a package. Closing the result closes archive.
+// packaged converts a folder, which arrives as a tar archive, to a data package that contains
+// one zip file. Devices cannot open tar, and a folder may have more entries than a package
+// allows. Closing the result closes the archive.
 func packaged(id chat.MessageID, name string, archive io.ReadCloser) io.ReadCloser {
 	return folder.Pulled(func(w io.Writer) error {
 		zip := folder.Pulled(func(w io.Writer) error { return folder.Zip(w, archive, name, false) }, nil)

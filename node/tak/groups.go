@@ -18,6 +18,8 @@ func (b *Bridge) Regroup(user identity.UserID) {
 	}
 }
 
+// Groups implements atak.User. The result always includes the room of all users of the network,
+// and the groups that the user has left come last.
 func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 	rooms, err := u.session.Rooms(ctx)
 	if err != nil {

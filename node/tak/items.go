@@ -27,7 +27,8 @@ func itemOf(i chat.Item) atak.Item {
 	return out
 }
 
-// Item notifies a user's clients that an item has changed, or that its delivery has progressed.
+// Item notifies a user's clients that an item (a replicated key-value entry, such as a map
+// object) has changed, or that its delivery has progressed.
 func (b *Bridge) Item(user identity.UserID, u chat.Update) {
 	if b != nil && (u.Kind == chat.UpdateItem || u.Item.Personal) && !b.hidesItem(u.Item.Item) {
 		b.srv.ItemChanged(atak.PersonID(user.String()), itemOf(u.Item.Item))

@@ -62,6 +62,7 @@ func messageOf(m chat.Message) atak.Message {
 	return out
 }
 
+// hows maps a position's source to the "how" attribute of a CoT event.
 var hows = map[chat.Source]string{chat.SourceGPS: "m-g", chat.SourceEntered: "h-e", chat.SourceMachine: "m-p"}
 
 // positionOf converts a received location to the bridge's type.
@@ -85,7 +86,7 @@ func positionOf(m chat.Message) atak.Position {
 		p.Time = f.At
 	}
 	if goes := f.Until.Sub(f.At); !f.Until.IsZero() && (p.Span == 0 || goes < p.Span) {
-		p.Span = max(goes, time.Second) // the position is not valid after its share has ended
+		p.Span = max(goes, time.Second) // the position is not valid after the sender has stopped sharing it
 	}
 	if !math.IsNaN(f.AltitudeM) {
 		p.HAE = f.AltitudeM

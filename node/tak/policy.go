@@ -10,10 +10,11 @@ import (
 	"outrider/node/chat"
 )
 
-// A security group's ATAK option is enforced at both ends. When it is off, a member's own node
-// serves none of their clients. Every other node also hides their positions and items from its
-// clients, because the member's node may not have received the policy. Texts, files and alerts
-// still pass, since they are addressed to people.
+// A security group's ATAK option is enforced at both the sender's and the recipients' nodes.
+// When the option is off, a member's own node serves none of that member's clients. Every other
+// node also hides the member's positions and items from its own clients, because the member's
+// node may not have received the policy. Texts, files and alerts still pass, since they are
+// addressed to people.
 
 // barringGroup returns the security group that turns TAK off for a user or blocks them as a guest, or "".
 func (b *Bridge) barringGroup(user identity.UserID) string {
@@ -52,12 +53,15 @@ func (g switchedOff) Error() string {
 
 func (switchedOff) Unwrap() error { return atak.ErrRefused }
 
+// hides reports whether a message is a position from a user for whom TAK is turned off.
 func (b *Bridge) hides(m chat.Message) bool {
 	return m.Type == chat.TypeLocation && !m.Out && m.State != chat.StateRecalled && b.barringGroup(m.From.ID) != ""
 }
 
 func (b *Bridge) hidesTrack(t chat.Track) bool { return b.barringGroup(t.Who.ID) != "" }
 
+// hidesItem reports whether an item is from a user for whom TAK is turned off. Alerts, which
+// are the personal items among the map objects, are never hidden.
 func (b *Bridge) hidesItem(i chat.Item) bool {
 	return !(i.Personal && i.Space == object.Space) && b.barringGroup(i.Author.ID) != ""
 }
@@ -88,8 +92,9 @@ func (u *account) Permit(option string) error {
 	return nil
 }
 
-// withholds applies the options map and guests to a feed's events, which reach this node's
-// clients without passing through chat.
+// withholds reports whether the policy options "map" and "guests" keep a feed's event from a
+// recipient. The check is made here because a feed's events reach this node's clients without
+// passing through chat.
 func (b *Bridge) withholds(from, to atak.PersonID, isObject bool) bool {
 	sender, err1 := identity.ParseUserID(string(from))
 	reader, err2 := identity.ParseUserID(string(to))

@@ -45,9 +45,10 @@ type TAKClient struct {
 	User    identity.UserID
 	Name    string
 	Since   time.Time
-	Gateway bool // the node holds it itself, for feeds
+	Gateway bool // the node itself holds the certificate, for feeds
 
-	// Enroll sets these: the address in the package, and the node's others, separated by spaces.
+	// Enroll sets these. Host is the address in the package. OtherHosts lists the node's other
+	// addresses, separated by spaces.
 	Host, OtherHosts string
 }
 
@@ -83,7 +84,8 @@ func Routes(a ATAK) (t httpd.Table) {
 	return t
 }
 
-// attemptTAK is a devices.Attempt. A logged-in user can enrol only themselves.
+// attemptTAK is a devices.Attempt: it decodes a request that carries a password, and calls try
+// under the limit on wrong passwords. A logged-in user can enrol only themselves.
 func attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (out any, err error) {
 	var in wire.NewTAKClient
 	if err := httpd.SecretBody(r, &in); err != nil {
@@ -138,7 +140,7 @@ func (a atakRoutes) enroll(w http.ResponseWriter, r *httpd.Request) error {
 	w.Header().Set("X-Outrider-Host", made.Host)
 	w.Header().Set("X-Outrider-Other-Hosts", made.OtherHosts)
 	w.WriteHeader(http.StatusCreated)
-	_, _ = w.Write(pkg) // on failure, the caller asks again and withdraws this certificate
+	_, _ = w.Write(pkg) // if the write fails, the caller can request another package and withdraw this certificate
 	return nil
 }
 

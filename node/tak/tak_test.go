@@ -23,16 +23,16 @@ func TestUnlocks(t *testing.T) {
 	user := identity.UserID{1}
 	open := func() (*users.Session, error) { return nil, nil }
 	take := func() {
-		if _, err := h.take(user, open); err != nil {
+		if _, err := h.acquire(user, open); err != nil {
 			t.Fatal(err)
 		}
 	}
 	page := countedChat{unlocks: h}
 	take()
 	take()
-	h.give(user)
-	h.page[user] = true
-	h.give(user)
+	h.release(user)
+	h.heldByAPI[user] = true
+	h.release(user)
 	if locked != 0 {
 		t.Error("locked while the page has a session")
 	}
@@ -41,11 +41,11 @@ func TestUnlocks(t *testing.T) {
 	if locked != 0 {
 		t.Error("locked while the bridge has a client")
 	}
-	h.give(user)
-	if locked != 1 || len(h.tak) != 0 || len(h.page) != 0 {
+	h.release(user)
+	if locked != 1 || len(h.tak) != 0 || len(h.heldByAPI) != 0 {
 		t.Errorf("locked %d times, %+v", locked, h)
 	}
-	if _, err := h.take(user, func() (*users.Session, error) { return nil, chat.ErrBusy }); !errors.Is(err, chat.ErrBusy) || len(h.tak) != 0 {
+	if _, err := h.acquire(user, func() (*users.Session, error) { return nil, chat.ErrBusy }); !errors.Is(err, chat.ErrBusy) || len(h.tak) != 0 {
 		t.Error("a failed unlocking holds")
 	}
 	page.Lock(user)

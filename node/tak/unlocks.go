@@ -18,16 +18,16 @@ type Unlocks struct {
 	lock   func(identity.UserID)
 	bridge atomic.Pointer[Bridge] // the current bridge, whose clients Shut disconnects
 
-	mu     sync.Mutex
-	page   map[identity.UserID]bool
-	tak    map[identity.UserID]int
-	barred map[identity.UserID]bool // users whom the bridge may not unlock until their next login
-	drops  uint64                   // how often the bridge's release locked a user's keys
+	mu        sync.Mutex
+	heldByAPI map[identity.UserID]bool // users whose keys an API session holds
+	tak       map[identity.UserID]int  // number of the bridge's holds on each user's keys
+	barred    map[identity.UserID]bool // users whom the bridge may not unlock until their next login
+	drops     uint64                   // how often the bridge's release locked a user's keys
 }
 
 // NewUnlocks returns an Unlocks that calls lock to lock a user's keys.
 func NewUnlocks(lock func(identity.UserID)) *Unlocks {
-	return &Unlocks{lock: lock, page: make(map[identity.UserID]bool), tak: make(map[identity.UserID]int), barred: make(map[identity.UserID]bool)}
+	return &Unlocks{lock: lock, heldByAPI: make(map[identity.UserID]bool), tak: make(map[identity.UserID]int), barred: make(map[identity.UserID]bool)}
 }
 
 // Shut locks a user's keys, whoever holds them, until the next login.
@@ -41,8 +41,8 @@ func (u *Unlocks) Shut(user identity.UserID) {
 
 var errBarred = errors.New("the user's keys were locked with `outrider lock`: the client is let in again after the user's next login")
 
-// take unlocks a user for the bridge, and counts it as a holder.
-func (u *Unlocks) take(user identity.UserID, unlock func() (*users.Session, error)) (*users.Session, error) {
+// acquire unlocks a user for the bridge, and counts the bridge as a holder.
+func (u *Unlocks) acquire(user identity.UserID, unlock func() (*users.Session, error)) (*users.Session, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.barred[user] {
@@ -55,7 +55,8 @@ func (u *Unlocks) take(user identity.UserID, unlock func() (*users.Session, erro
 	return s, err
 }
 
-// ForAPI unlocks a user for an API session that has no password, and therefore does not undo a Shut.
+// ForAPI unlocks a user for an API session that has no password. Only a login with a password
+// undoes Shut, so ForAPI fails for a user whom Shut has locked.
 func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, error)) (httpd.User, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -66,12 +67,12 @@ func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, er
 	if err != nil {
 		return nil, err
 	}
-	u.page[user] = true
+	u.heldByAPI[user] = true
 	return s, nil
 }
 
-// give undoes one call of take.
-func (u *Unlocks) give(user identity.UserID) {
+// release undoes one call of acquire.
+func (u *Unlocks) release(user identity.UserID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.tak[user]--
@@ -79,7 +80,7 @@ func (u *Unlocks) give(user identity.UserID) {
 		return
 	}
 	delete(u.tak, user)
-	if !u.page[user] {
+	if !u.heldByAPI[user] {
 		u.drops++
 		u.lock(user)
 	}
@@ -104,11 +105,11 @@ func (c countedChat) Login(ctx context.Context, name string, password []byte) (h
 	user := u.Self().ID
 	c.unlocks.mu.Lock()
 	raced := c.unlocks.drops != drops
-	first := !c.unlocks.page[user]
-	c.unlocks.page[user] = true
+	first := !c.unlocks.heldByAPI[user]
+	c.unlocks.heldByAPI[user] = true
 	delete(c.unlocks.barred, user)
 	c.unlocks.mu.Unlock()
-	if raced { // a departing TAK client may have closed the keys before this login counted
+	if raced { // a departing TAK client may have locked the keys before this login was counted as a holder
 		if u, err = c.Chat.Login(ctx, name, password); err != nil && first {
 			c.Lock(user)
 		}
@@ -119,7 +120,7 @@ func (c countedChat) Login(ctx context.Context, name string, password []byte) (h
 func (c countedChat) Lock(user identity.UserID) {
 	c.unlocks.mu.Lock()
 	defer c.unlocks.mu.Unlock()
-	delete(c.unlocks.page, user)
+	delete(c.unlocks.heldByAPI, user)
 	if c.unlocks.tak[user] == 0 {
 		c.unlocks.lock(user)
 	}

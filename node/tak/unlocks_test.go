@@ -29,8 +29,8 @@ func TestLoginSurvivesADepartingClient(t *testing.T) {
 	u := NewUnlocks(func(identity.UserID) { open = false })
 	_, err := u.Chat(hookedChat{opened: func() {
 		open = true
-		_, _ = u.take(guest.ID, func() (*users.Session, error) { return nil, nil })
-		u.give(guest.ID)
+		_, _ = u.acquire(guest.ID, func() (*users.Session, error) { return nil, nil })
+		u.release(guest.ID)
 	}}).Login(t.Context(), "", nil)
 	if err != nil || !open {
 		t.Errorf("after the login: keys open %v, error %v", open, err)

@@ -22,7 +22,7 @@ type account struct {
 	bridge    *Bridge
 	id        identity.UserID
 	session   *users.Session
-	spoolKeys [][32]byte // the current key is last
+	spoolKeys [][32]byte // keys of the bridge's encrypted file store; the current key is last
 	once      sync.Once
 }
 
@@ -34,7 +34,7 @@ func (u *account) SpoolKey() [32]byte { return u.spoolKeys[len(u.spoolKeys)-1] }
 // EarlierSpoolKeys returns the previous keys, with which files of the last day may be encrypted.
 func (u *account) EarlierSpoolKeys() [][32]byte { return u.spoolKeys[:len(u.spoolKeys)-1] }
 
-func (u *account) Close() { u.once.Do(func() { u.bridge.node.Unlocks.give(u.id) }) }
+func (u *account) Close() { u.once.Do(func() { u.bridge.node.Unlocks.release(u.id) }) }
 
 // positionTTL is a position's lifetime in the mesh. An old position is better than none, and a
 // newer one replaces it anyway.
@@ -119,7 +119,8 @@ func (u *account) SendPosition(ctx context.Context, to atak.ConversationID, p at
 	return u.failed(err)
 }
 
-// PositionInterval slows the clients' positions down on a full radio channel.
+// PositionInterval returns the minimum time between a client's positions, which grows on a busy
+// radio channel.
 func (u *account) PositionInterval() time.Duration { return u.session.PositionInterval() }
 
 func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadCloser, error) {
@@ -162,8 +163,8 @@ func (u *account) Read(ctx context.Context, id atak.MessageID) error {
 // scanMax is how many messages of each conversation are searched for unread messages and positions.
 const scanMax = 1000
 
-// Unread returns the unread messages, oldest first, and the texts edited in the last day, when a
-// client may have been away.
+// Unread returns at most n messages, oldest first: the unread ones, and the texts edited in the
+// last day, because a client may have been disconnected during the edit.
 func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 	var out []atak.Message
 	since, unread := u.bridge.node.Now().Add(-atak.EditTime), false
@@ -190,19 +191,20 @@ func (u *account) History(ctx context.Context, visit func(atak.Message)) error {
 	})
 }
 
-// Positions returns the newest live position of each device of other users, and their newest marks.
-func (u *account) Positions(ctx context.Context, most int) ([]atak.Message, error) {
+// Positions returns the newest live position of each device of other users, and at most
+// maxMarks of those users' newest marks (positions that were sent once).
+func (u *account) Positions(ctx context.Context, maxMarks int) ([]atak.Message, error) {
 	var p places
 	err := u.each(ctx, scanMax, func(chat.Conversation) bool { return true }, func(m chat.Message) bool { return u.bridge.hides(m) || p.add(m) })
 	slices.SortStableFunc(p.marks, func(a, b atak.Message) int { return a.Sent.Compare(b.Sent) })
-	return append(p.live, p.marks[max(0, len(p.marks)-most):]...), err
+	return append(p.live, p.marks[max(0, len(p.marks)-maxMarks):]...), err
 }
 
 // A places collects other users' positions. Each conversation's messages must be added newest first.
 type places struct {
 	live, marks []atak.Message
-	newest      map[deviceInConversation]int // index in live
-	told        map[deviceInConversation]bool
+	newest      map[deviceInConversation]int  // index in live, by device alone: the key's conversation is zero
+	seen        map[deviceInConversation]bool // a position of this device in this conversation has been seen
 }
 
 // A deviceInConversation identifies one device of a person in one conversation.
@@ -224,12 +226,12 @@ func (p *places) add(m chat.Message) bool {
 	case t.Kind == atak.Mark:
 		p.marks = append(p.marks, t)
 		return true
-	case m.Location == nil || p.told[v]:
+	case m.Location == nil || p.seen[v]:
 		return true
-	case p.told == nil:
-		p.newest, p.told = map[deviceInConversation]int{}, map[deviceInConversation]bool{}
+	case p.seen == nil:
+		p.newest, p.seen = map[deviceInConversation]int{}, map[deviceInConversation]bool{}
 	}
-	p.told[v] = true
+	p.seen[v] = true
 	v.in = identity.Conversation{}
 	if i, known := p.newest[v]; !known {
 		p.newest[v] = len(p.live)
@@ -240,9 +242,9 @@ func (p *places) add(m chat.Message) bool {
 	return true
 }
 
-// each passes up to limit messages of each wanted conversation to more, newest first. It moves on
-// to the next conversation when more returns false.
-func (u *account) each(ctx context.Context, limit int, want func(chat.Conversation) bool, more func(chat.Message) bool) error {
+// each passes up to limit messages of each wanted conversation to visit, newest first. It moves
+// on to the next conversation when visit returns false.
+func (u *account) each(ctx context.Context, limit int, want func(chat.Conversation) bool, visit func(chat.Message) bool) error {
 	convs, err := u.session.Conversations(ctx)
 	if err != nil {
 		return u.failed(err)
@@ -251,14 +253,14 @@ func (u *account) each(ctx context.Context, limit int, want func(chat.Conversati
 		if !want(c) {
 			continue
 		}
-		if err := u.scan(ctx, c.ID, limit, more); err != nil {
+		if err := u.scan(ctx, c.ID, limit, visit); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (u *account) scan(ctx context.Context, conv chat.ConversationID, limit int, more func(chat.Message) bool) error {
+func (u *account) scan(ctx context.Context, conv chat.ConversationID, limit int, visit func(chat.Message) bool) error {
 	var before chat.MessageID
 	size := chat.MaxPage
 	if memory.Small() {
@@ -270,7 +272,7 @@ func (u *account) scan(ctx context.Context, conv chat.ConversationID, limit int,
 			return u.failed(err)
 		}
 		for _, m := range slices.Backward(page) {
-			if !more(m) {
+			if !visit(m) {
 				return nil
 			}
 		}
