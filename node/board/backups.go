@@ -78,19 +78,19 @@ func SpoilBackup(file string) error {
 
 // SpoilBackups calls SpoilBackup for each path and its unfinished ".part" file. It returns the
 // files destroyed, the backups not found (such as those on an unplugged drive), and the errors
-// of the rest.
-func SpoilBackups(list []string) (spoilt, away, left []string) {
+// of those that could not be destroyed.
+func SpoilBackups(list []string) (destroyed, notFound, failures []string) {
 	for _, file := range list {
 		for _, name := range []string{file, file + ".part"} {
 			switch err := SpoilBackup(name); {
 			case err == nil:
-				spoilt = append(spoilt, name)
+				destroyed = append(destroyed, name)
 			case !errors.Is(err, fs.ErrNotExist):
-				left = append(left, err.Error())
+				failures = append(failures, err.Error())
 			case name == file:
-				away = append(away, file)
+				notFound = append(notFound, file)
 			}
 		}
 	}
-	return spoilt, away, left
+	return destroyed, notFound, failures
 }

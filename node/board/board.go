@@ -43,8 +43,8 @@ type restoreMark struct {
 
 // Restored returns when the data directory was restored, or zero if it never was. Call it when
 // a node starts, with the directory's lock held. It also detects a directory that was copied by
-// hand: the lock file, which is created only once, then has another inode, or is on another
-// card or machine.
+// hand. The lock file is created only once, so in a copy it has another inode, or is on another
+// SD card or machine.
 func Restored(dir string, now time.Time) (time.Time, error) {
 	at, err := locationID(dir)
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 // A Restoring holds the arguments of Restore, Verify and Check.
 type Restoring struct {
 	Dir      string    // the data directory
-	File     io.Reader // bad sectors can be skipped only if it is an io.Seeker
+	File     io.Reader // the backup; bad sectors can be skipped only if it is an io.Seeker
 	Password []byte
 	Replace  bool // move existing data into a subdirectory instead of failing
 	Now      time.Time
@@ -36,7 +36,7 @@ type Restoring struct {
 	// Salvage restores the intact parts of a damaged backup, and lists the rest in
 	// Result.Damage. Without it, any damage is an error and nothing changes.
 	Salvage bool
-	Room    func(bytes int64) error // may refuse each write; nil allows all
+	Room    func(bytes int64) error // checks for disk space before each write, and may refuse it; nil allows all
 }
 
 // A Result describes a restored or verified backup.
@@ -53,13 +53,15 @@ func Check(ctx context.Context, r Restoring) (backup.Info, error) {
 	return res.Info, cmp.Or(err, res.Damage.Err())
 }
 
-// Verify returns the Info and Damage that Restore would with Salvage, and changes nothing.
+// Verify reads a backup and changes nothing. It returns the Info and Damage that Restore would
+// return if Salvage were set.
 func Verify(ctx context.Context, r Restoring) (Result, error) {
 	res, _, err := r.scan(ctx, func(backup.Piece) error { return nil })
 	return res, err
 }
 
-// scan passes each intact piece of the backup to put. The salvage is nil if there was no damage.
+// scan calls the given function for each intact piece of the backup. The returned salvage, the
+// plan for restoring a damaged backup, is nil if there was no damage.
 func (r Restoring) scan(ctx context.Context, put func(backup.Piece) error) (res Result, s *salvage, err error) {
 	in, err := backup.Scan(ctx, r.File, r.Password)
 	if err != nil {
@@ -137,7 +139,7 @@ func (r Restoring) prepareDir() ([]string, error) {
 	return slices.DeleteFunc(names, func(n string) bool { return n == settingsName }), err
 }
 
-// unpack writes the backup's files to the directory stage, and syncs them.
+// unpack writes the backup's files to the staging directory, and syncs them.
 func (r Restoring) unpack(ctx context.Context, stage string) (Result, error) {
 	out := &unpacker{dir: stage, room: r.Room}
 	res, s, err := r.scan(ctx, out.put)
@@ -155,8 +157,8 @@ func (r Restoring) unpack(ctx context.Context, stage string) (Result, error) {
 	return res, syncFolders(stage)
 }
 
-// moveAside moves the entries old to a new subdirectory, from which they can be moved back, and
-// returns its path.
+// moveAside moves the given entries of the data directory to a new subdirectory, from which
+// they can be moved back, and returns the subdirectory's path.
 func (r Restoring) moveAside(old []string) (string, error) {
 	if len(old) == 0 {
 		return "", nil
@@ -183,9 +185,9 @@ func stateFirstKey(name string) string {
 	return name
 }
 
-// install moves the unpacked files from stage into the data directory, and reports whether it
-// kept existing settings. The state file moves last, because the directory holds no node until
-// then.
+// install moves the unpacked files from the staging directory into the data directory, and
+// reports whether it kept existing settings. The state file moves last, so that a half-restored
+// directory does not count as a node.
 func (r Restoring) install(stage string, info backup.Info) (settings bool, err error) {
 	names, err := contents(stage)
 	if err != nil {
@@ -214,7 +216,8 @@ func (r Restoring) install(stage string, info backup.Info) (settings bool, err e
 }
 
 // GoOn makes this data directory the active node again, although another machine was restored
-// from its backup. It records a newer restore, which makes the other copy retire.
+// from its backup. Of two copies of a node, the one that was restored last stays active. So
+// GoOn records a restore at the given time, which makes the other copy retire.
 func GoOn(dir string, now time.Time) error {
 	held, err := lock(dir)
 	if err != nil {

@@ -27,7 +27,7 @@ type Saving struct {
 	Cost     kdf.Params  // password-hashing parameters
 	Info     backup.Info // Taken, Files and Bytes are filled in
 	Progress Progress
-	Room     func(bytes int64) error // may refuse the size of the backup; nil allows any
+	Room     func(bytes int64) error // checks for disk space, and may refuse the size of the backup; nil allows any
 }
 
 // ErrInside means that the backup's path is inside the data directory.
@@ -115,12 +115,12 @@ func (s Saving) write(ctx context.Context, f io.Writer, l *dirScan) error {
 	return backup.Write(ctx, f, s.Password, s.Cost, s.Info, s.sources(l))
 }
 
-// bulkFolders hold large files that a node can do without. They have parity in a backup,
-// but no second copy.
+// bulkFolders hold large files that a node can do without. A backup protects them with parity
+// data, but does not store a second copy of them as it does of other files.
 var bulkFolders = []string{blobsDir, payloadDir, "uploads", "atak/spool", "damaged"}
 
-// sources returns the snapshot's parts in backup order. Payloads come before attachments,
-// because a truncated backup loses its end.
+// sources returns the snapshot's files and directories in backup order. Attachments come last,
+// after the message payloads, because a truncated backup loses its end.
 func (s Saving) sources(l *dirScan) []backup.Source {
 	var sources, attachments []backup.Source
 	count := &counter{progress: s.Progress}

@@ -18,14 +18,9 @@ import (
 	"outrider/offline/backup"
 )
 
-// A running node keeps writing while its data directory is read, and files from different
-// moments would be inconsistent. So every file that is modified in place is read twice. If
-// nothing differs, the first pass is the state at a moment between the two. The node is not
-// stopped, and is unaware of the backup.
-//
 // The store's append-only files are opened during the first pass and read later, up to the
-// length that they had. The open descriptor keeps their content even if the store deletes them.
-// If it truncates one, Save starts again.
+// length that they had then. The open descriptor keeps their content even if the store deletes
+// them. If the store truncates one, Save starts again.
 
 // ErrBusy means that the data directory kept changing, so that no consistent snapshot could be taken.
 var ErrBusy = errors.New("the node is writing all the time: try again when less is going on, or stop it first")
@@ -36,8 +31,9 @@ const (
 	snapshotRetryDelay = 20 * time.Millisecond // pause between attempts
 )
 
-// isAppendOnly reports whether a file's bytes never change once they are written. For blobs
-// this holds for the valid parts, and each leaf is verified when it is read.
+// isAppendOnly reports whether a file's bytes never change once they are written. In the files
+// of a blob (an attachment), that holds for the parts that have been received. Any other part
+// is harmless, because each leaf (chunk) of a blob is verified when it is read.
 func isAppendOnly(name string) bool {
 	return strings.HasPrefix(name, "db/") && slices.Contains([]string{".sst", ".seg", ".leaves", ".proofs"}, filepath.Ext(name))
 }
@@ -50,14 +46,14 @@ func isOpenedLate(name string) bool { return strings.HasPrefix(name, "db/blobs/"
 type part struct {
 	backup.Entry
 	sum  uint64   // hash of a file that is modified in place
-	at   int64    // offset of that file's copy in the spool
+	at   int64    // offset of that file's copy in dirScan.spool
 	file *os.File // the open file, if it is append-only
 }
 
 // A dirScan is one pass over a data directory.
 type dirScan struct {
 	dir   string
-	spool *os.File // copies of the files that are modified in place; nil in the second pass
+	spool *os.File // temporary file with copies of the files that are modified in place; nil in the second pass
 	parts []part
 	bytes int64 // total size of the parts
 	buf   []byte
@@ -167,8 +163,8 @@ func (l *dirScan) read() error {
 }
 
 // readPart records one file or directory, and returns nil for any other kind of entry. A file
-// that is modified in place is copied to out, and *at is advanced by its size.
-func (l *dirScan) readPart(path string, d fs.DirEntry, out io.Writer, at *int64) (*part, error) {
+// that is modified in place is copied to the writer, and *spoolOffset is advanced by its size.
+func (l *dirScan) readPart(path string, d fs.DirEntry, out io.Writer, spoolOffset *int64) (*part, error) {
 	rel, err := filepath.Rel(l.dir, path)
 	if err != nil {
 		return nil, err
@@ -207,8 +203,8 @@ func (l *dirScan) readPart(path string, d fs.DirEntry, out io.Writer, at *int64)
 	if p.Size, err = io.CopyBuffer(io.MultiWriter(out, &sum), struct{ io.Reader }{f}, l.buffer()); err != nil {
 		return nil, err
 	}
-	p.sum, p.at = sum.Sum64(), *at
-	*at += p.Size
+	p.sum, p.at = sum.Sum64(), *spoolOffset
+	*spoolOffset += p.Size
 	return p, nil
 }
 

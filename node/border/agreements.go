@@ -24,7 +24,7 @@ func refuse(is error, format string, args ...any) error {
 	return &chat.Plain{Text: fmt.Sprintf(format, args...), Is: is}
 }
 
-// Agreements implements Federation.
+// Agreements lists the federation agreement that applies with each other network, sorted by name.
 func (b *Border) Agreements(context.Context) wire.Agreements {
 	out := wire.Agreements{Agreements: []wire.Agreement{}}
 	for _, l := range b.currentView().links {
@@ -65,7 +65,8 @@ func side(h federation.Half) wire.AgreementSide {
 	return s
 }
 
-// Offer implements Federation.
+// Offer signs this network's half of a new agreement. It returns the half as text, for the
+// other network's admin to accept.
 func (b *Border) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
 	if q.ForS <= 0 {
 		return out, refuse(chat.ErrInvalid, "specify how long the agreement is valid")
@@ -91,14 +92,15 @@ func (b *Border) ourSide(h federation.Half) wire.AgreementSide {
 	return s
 }
 
-// draftHalf validates an admin's terms and returns the unsigned half. For an answer, offered is
-// the offer's end, which the answer does not exceed.
-func (b *Border) draftHalf(q wire.AgreementTerms, offered time.Time) (h federation.Half, err error) {
-	h = federation.Half{Root: b.Roster.Root(), Readers: b.readers(), Border: b.self(), Until: offered}
+// draftHalf validates an admin's terms and returns this network's unsigned half of an
+// agreement. If the half answers an offer, offerEnd is that offer's expiry, which the answer
+// does not exceed. Otherwise offerEnd is zero.
+func (b *Border) draftHalf(q wire.AgreementTerms, offerEnd time.Time) (h federation.Half, err error) {
+	h = federation.Half{Root: b.Roster.Root(), Readers: b.readers(), Border: b.self(), Until: offerEnd}
 	if q.ForS < 0 || q.ForS > 0 && q.ForS < 60 || q.ForS > int64(federation.MaxSpan/time.Second) {
 		return h, refuse(chat.ErrInvalid, "an agreement is valid for at least a minute and at most %d days", federation.MaxSpan/(24*time.Hour))
 	}
-	if until := b.Now().Add(time.Duration(q.ForS)*time.Second + time.Minute - 1).Truncate(time.Minute); q.ForS > 0 && (offered.IsZero() || until.Before(offered)) {
+	if until := b.Now().Add(time.Duration(q.ForS)*time.Second + time.Minute - 1).Truncate(time.Minute); q.ForS > 0 && (offerEnd.IsZero() || until.Before(offerEnd)) {
 		h.Until = until
 	}
 	known := []string{policy.Default}
@@ -156,7 +158,8 @@ func (b *Border) addresses(typed []string) (list []netip.AddrPort, err error) {
 	return list, nil
 }
 
-// Accept implements Federation.
+// Accept signs the other admin's offer, or that admin's answer to this network's offer, and
+// publishes the agreement in this network. For an offer, it returns the answer to send back.
 func (b *Border) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
 	a, theirs, err := b.read(q)
 	if err != nil {
@@ -266,7 +269,7 @@ func (b *Border) label(typed string, other *identity.RootRecord) (string, error)
 	return label, nil
 }
 
-// Part implements Federation.
+// Part permanently ends all agreements with the named network.
 func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agreement, err error) {
 	v, name := b.currentView(), federation.LabelOf(strings.TrimPrefix(strings.TrimSpace(q.Name), "@"))
 	i := slices.IndexFunc(v.links, func(l *link) bool { return l.Partner.Label == name || l.network().String() == name })
@@ -291,6 +294,8 @@ func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agre
 	return b.describe(b.currentView().with(v.links[i].network())), err
 }
 
+// publish queues signed federation statements for this network's mesh, and waits until this
+// node has applied them.
 func (b *Border) publish(ctx context.Context, words ...federation.Word) (err error) {
 	for _, w := range words {
 		err = errors.Join(err, b.Publish(w.Object()))

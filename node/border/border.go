@@ -35,7 +35,7 @@ type Rules interface {
 type Deps struct {
 	Key      identity.PrivateKey // the node's
 	Roster   *roster.Roster
-	Book     *federation.Book
+	Book     *federation.Book // the agreements that this node knows
 	Rules    Rules
 	Agent    *mesh.Shell
 	Store    *store.Store
@@ -52,7 +52,7 @@ type Deps struct {
 	// applied them.
 	Publish   func(...roster.Object) error
 	Published func(context.Context)
-	Watch     func(add, remove []identity.Tag) // watches tags, independently of chat, which may watch the same ones
+	Watch     func(add, remove []identity.Tag) // has the agent report the bundles with these tags (addresses), independently of chat, which may watch the same ones
 	Wake      func()                           // called when a new bundle may need a link
 	Retag     func(context.Context)            // called when the result of TagKeys has changed
 
@@ -67,8 +67,8 @@ type Border struct {
 	gateway *gateway
 
 	mu    sync.Mutex
-	seen  *view              // the cached view
-	noted map[note]time.Time // when each note was last sent
+	seen  *view              // the cached snapshot of the agreements
+	noted map[note]time.Time // when each note, which asks the gateway to forward a tag's messages, was last sent
 }
 
 // New returns a Border. It does nothing until Run is called.
@@ -95,7 +95,7 @@ func (b *Border) Run(ctx context.Context) error {
 			b.Retag(ctx)
 		}
 		if !v.samePeople(before) {
-			b.Roster.Announce() // a policy or the date may be the cause
+			b.Roster.Announce() // make chat look again, since a policy or the date may have changed the participants without a roster change
 		}
 		before = v
 		if err := b.gateway.follow(ctx, v); err != nil && ctx.Err() == nil {

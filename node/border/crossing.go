@@ -23,14 +23,17 @@ import (
 )
 
 const (
-	// pingEvery is also the interval at which deferred items are offered again.
+	// pingEvery is the interval between pings. It is also the interval at which items that the
+	// other gateway could not accept yet are offered again.
 	pingEvery = 15 * time.Second
 	// maxReplies bounds the replies that queue up for a gateway that does not read.
 	maxReplies = 32768
 )
 
-// A connection is one session between two gateways. It keeps no state that the next one needs:
-// each side offers what its store holds, and the other asks for what it lacks.
+// A connection is one session between the federation gateways of two networks. They exchange
+// bundles (encrypted messages) and statements (signed records about users and the agreement, of
+// type federation.Word). A connection keeps no state that the next one needs: each side offers
+// what its store holds, and the other asks for what it lacks.
 type connection struct {
 	*gate
 	conn      io.ReadWriteCloser
@@ -39,21 +42,21 @@ type connection struct {
 	files     *files
 	handling  atomic.Bool // a received frame is being handled
 
-	mu      sync.Mutex
-	items   map[bundle.ID]*item
-	fresh   []bundle.ID    // to be offered
-	wanted  [5][]bundle.ID // to be sent, by priority: statements, then bundles from FLASH down
-	replies []frame
+	mu        sync.Mutex
+	items     map[bundle.ID]*item
+	unoffered []bundle.ID    // items that have yet to be offered
+	wanted    [5][]bundle.ID // items that the other side asked for, by priority: statements, then bundles from FLASH down
+	replies   []frame
 }
 
 // An item is a statement or a bundle that is offered to the other gateway.
 type item struct {
-	offer   uint8 // the kind of frame that offers it
-	word    federation.Word
-	lane    int // index into connection.wanted
-	file    blob.Root
-	settled bool // the other side no longer needs it
-	queued  bool // in wanted
+	offer   uint8           // the kind of frame that offers it
+	word    federation.Word // the statement; nil for a bundle
+	lane    int             // index into connection.wanted
+	file    blob.Root       // the file that the bundle refers to, if any
+	settled bool            // the other side no longer needs it
+	queued  bool            // the item is in connection.wanted
 }
 
 func newConnection(g *gate, conn io.ReadWriteCloser, agreement federation.Sum) *connection {
@@ -122,6 +125,7 @@ func (c *connection) offerLoop(ctx context.Context) error {
 	}
 }
 
+// offerWords offers the current statements for agreement l, and forgets those that are obsolete.
 func (c *connection) offerWords(l *link) error {
 	words, err := c.gateway.exports.words(l)
 	now := map[bundle.ID]bool{}
@@ -136,6 +140,8 @@ func (c *connection) offerWords(l *link) error {
 	return err
 }
 
+// offerHeld tells the other gateway which of its bundles this node still holds, and offers the
+// stored bundles that are addressed to its network.
 func (c *connection) offerHeld(ctx context.Context) error {
 	if err := c.imports.prune(ctx); err != nil {
 		return err
@@ -187,7 +193,7 @@ func (c *connection) add(id bundle.ID, it *item) {
 	if c.items[id] == nil {
 		c.items[id] = it
 		if !it.settled {
-			c.fresh = append(c.fresh, id)
+			c.unoffered = append(c.unoffered, id)
 			c.wakeWriter()
 		}
 	}
@@ -198,10 +204,10 @@ func (c *connection) add(id bundle.ID, it *item) {
 func (c *connection) reoffer(ctx context.Context) error {
 	var held []bundle.ID
 	c.mu.Lock()
-	idle := len(c.fresh) == 0
+	idle := len(c.unoffered) == 0
 	for id, it := range c.items {
 		if idle && !it.settled && !it.queued {
-			c.fresh = append(c.fresh, id)
+			c.unoffered = append(c.unoffered, id)
 		}
 		if it.word == nil {
 			held = append(held, id)
@@ -217,7 +223,8 @@ func (c *connection) reoffer(ctx context.Context) error {
 	return errors.Join(c.reply(frame{Kind: framePing}), c.imports.prune(ctx))
 }
 
-// gone forgets a bundle, and forwards its purge record if it was purged.
+// gone forgets a bundle that has left this node. If the bundle was purged (deleted from all
+// nodes, usually after delivery), gone forwards the purge record.
 func (c *connection) gone(id bundle.ID) {
 	if c.forget(id) {
 		c.tellPurge(id)
@@ -253,8 +260,8 @@ func (c *connection) reply(f frame) error {
 
 var errOver = errors.New("the agreement is over")
 
-// write sends frames. It never waits for read, nor read for it: with both directions full, the
-// two gateways would deadlock.
+// write sends frames. The writing and the reading goroutine never wait for each other. If they
+// did, the two gateways would deadlock when both directions are full.
 func (c *connection) write(ctx context.Context) error {
 	for {
 		f, ok := c.next(ctx)
@@ -294,8 +301,8 @@ func (c *connection) next(ctx context.Context) (frame, bool) {
 	}
 }
 
-// pick returns the next reply, offer or wanted item. For a bundle it returns only the id, and
-// next loads it without the lock.
+// pick returns the next reply, offer or wanted item. For a bundle it returns only the ID, so
+// that the caller can load the bundle without holding the lock.
 func (c *connection) pick(l *link) (f frame, id bundle.ID, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -306,15 +313,15 @@ func (c *connection) pick(l *link) (f frame, id bundle.ID, ok bool) {
 	maySend := func(it *item) bool {
 		return it != nil && l != nil && (!l.over() || slices.Equal(it.word, l.Parting) && it.word != nil)
 	}
-	for len(c.fresh) > 0 && len(f.IDs) < maxIDs*len(id) {
-		if it := c.items[c.fresh[0]]; maySend(it) {
+	for len(c.unoffered) > 0 && len(f.IDs) < maxIDs*len(id) {
+		if it := c.items[c.unoffered[0]]; maySend(it) {
 			if f.Kind != 0 && f.Kind != it.offer {
 				break
 			}
 			f.Kind = it.offer
-			f.IDs = append(f.IDs, c.fresh[0][:]...)
+			f.IDs = append(f.IDs, c.unoffered[0][:]...)
 		}
-		c.fresh = c.fresh[1:]
+		c.unoffered = c.unoffered[1:]
 	}
 	for lane := 0; f.Kind == 0 && lane < len(c.wanted); {
 		if len(c.wanted[lane]) == 0 {
@@ -419,6 +426,8 @@ func (c *connection) answer(l *link, offer frame) error {
 	return nil
 }
 
+// settle handles the other side's reply to an offer: it queues the items that are wanted, and
+// marks those that are no longer needed.
 func (c *connection) settle(l *link, f frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -428,7 +437,7 @@ func (c *connection) settle(l *link, f frame) {
 		case f.Kind == frameGot:
 			it.settled = true
 			if l.Parting != nil && slices.Equal(it.word, l.Parting) {
-				c.told.Store(&c.agreement)
+				c.endAcknowledged.Store(&c.agreement)
 			}
 		case !it.queued && it.offer != frameHolds:
 			it.queued = true
@@ -437,16 +446,17 @@ func (c *connection) settle(l *link, f frame) {
 	}
 }
 
+// takeBundle submits a received bundle to this network's mesh, and acknowledges it.
 func (c *connection) takeBundle(ctx context.Context, raw []byte) error {
 	unit, err := bundle.Parse(raw)
 	if err != nil || !crosses(unit.Header.Kind) {
 		return errFrame
 	}
-	if notes, _ := c.gateway.served.networkOf(unit.Header.Tag); !notes.IsZero() { // only this network's nodes may send notes, which decide what leaves it
+	if notes, _ := c.gateway.served.networkOf(unit.Header.Tag); !notes.IsZero() { // a note tells the gateway what to forward out of this network, so only this network's nodes may send one
 		return errFrame
 	}
 	id := unit.ID()
-	c.add(id, &item{offer: frameHolds, settled: true}) // before its recipient can purge it
+	c.add(id, &item{offer: frameHolds, settled: true}) // track the bundle before its recipient can purge it, so that the purge is forwarded
 	if err := c.imports.take(ctx, unit); err != nil {
 		c.forget(id)
 		return err

@@ -12,23 +12,25 @@ import (
 	"outrider/offline/roster"
 )
 
-// exports builds the statements that tell other networks about this network's participating
-// users, and about no others.
+// exports builds the signed statements (federation.Word) that tell other networks about those
+// users of this network who take part in an agreement, and about no others.
 type exports struct {
 	b *Border
 
 	mu     sync.Mutex
-	opened map[[32]byte]roster.Export // cache by the payload's hash; Plain is nil if it is not exported
-	rolls  map[federation.Sum]roll
+	opened map[[32]byte]roster.Export // decrypted control objects by the payload's hash; Plain is nil for one that is not exported
+	rolls  map[federation.Sum]roll    // the latest roll for each agreement
 }
 
+// A roll is the signed list of this network's users who take part in one agreement.
 type roll struct {
 	people []identity.UserID
-	at     time.Time
-	word   federation.Word
+	at     time.Time       // the list's timestamp, which increases with each change
+	word   federation.Word // the list as a signed statement
 }
 
-// words returns the statements for the other gateway, each after those needed to verify it.
+// words returns the statements for the other network's gateway, ordered so that each follows
+// the statements needed to verify it.
 func (x *exports) words(l *link) ([]federation.Word, error) {
 	if l.Parting != nil {
 		return []federation.Word{l.Parting}, nil

@@ -10,26 +10,30 @@ import (
 	"outrider/store"
 )
 
-// files transfers the leaves of blobs whose bundles have been forwarded, one group at a time in
-// each direction. The store verifies each leaf, and knows which it has after a disconnection.
+// files transfers encrypted files (blobs) between two federation gateways, once the bundles
+// that refer to them have been forwarded. A blob is identified by its root hash and divided
+// into chunks called leaves. Leaves are requested in groups that share one Merkle proof, one
+// group at a time in each direction. The store verifies each leaf, and knows which leaves it
+// has after a disconnection.
 type files struct {
 	c     *connection
 	blobs *store.Blobs
 
-	mu      sync.Mutex
-	lacking []blob.Root        // incomplete blobs, requested round-robin
-	resting map[blob.Root]bool // blobs of which the other side has no more leaves yet
-	asked   *frame             // this side's outstanding request
-	written []int              // leaves received for that request
-	serving *frame             // the other side's request; its Leaves are those still to be sent
-	proven  bool               // the proof for that request has been sent
-	short   map[blob.Root]bool // blobs for which the other side waits for frameMore
+	mu          sync.Mutex
+	lacking     []blob.Root        // incomplete blobs, requested round-robin
+	exhausted   map[blob.Root]bool // blobs of which the other side has no more leaves yet
+	asked       *frame             // this side's outstanding request
+	written     []int              // leaves received for that request
+	serving     *frame             // the other side's request; its Leaves are those still to be sent
+	proven      bool               // the proof for that request has been sent
+	peerWaiting map[blob.Root]bool // blobs for which the other side waits for frameMore
 }
 
 func newFiles(c *connection) *files {
-	return &files{c: c, blobs: c.b.Store.Blobs(), resting: map[blob.Root]bool{}, short: map[blob.Root]bool{}}
+	return &files{c: c, blobs: c.b.Store.Blobs(), exhausted: map[blob.Root]bool{}, peerWaiting: map[blob.Root]bool{}}
 }
 
+// fetch adds a blob to those that are requested from the other side.
 func (fs *files) fetch(d blob.Descriptor) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -42,21 +46,23 @@ func (fs *files) fetch(d blob.Descriptor) {
 func (fs *files) retryAll() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	clear(fs.resting)
+	clear(fs.exhausted)
 }
 
 // leavesArrived tells the other side that this network's mesh has delivered more of a blob, if
 // it is waiting for that.
 func (fs *files) leavesArrived(root blob.Root) {
 	fs.mu.Lock()
-	short := fs.short[root]
-	delete(fs.short, root)
+	short := fs.peerWaiting[root]
+	delete(fs.peerWaiting, root)
 	fs.mu.Unlock()
 	if short {
 		_ = fs.c.reply(frame{Kind: frameMore, Root: root[:]}) // if this fails, the other side retries by itself
 	}
 }
 
+// next returns the next frame to send: a new request if one can be made, or else part of the
+// answer to the other side's request.
 func (fs *files) next() (frame, bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -66,6 +72,8 @@ func (fs *files) next() (frame, bool) {
 	return fs.serve(), true
 }
 
+// ask returns a request for the missing leaves of one group, unless a request is outstanding.
+// The caller holds fs.mu.
 func (fs *files) ask() (frame, bool) {
 	for n := len(fs.lacking); fs.asked == nil && n > 0; n-- {
 		root := fs.lacking[0]
@@ -75,7 +83,7 @@ func (fs *files) ask() (frame, bool) {
 			continue
 		}
 		fs.lacking = append(fs.lacking, root)
-		if fs.resting[root] {
+		if fs.exhausted[root] {
 			continue
 		}
 		group := have.NextMissing(0) / blob.GroupLeaves
@@ -102,7 +110,7 @@ func (fs *files) serve() frame {
 				return frame{Kind: frameProof, Root: ask.Root, Place: ask.Place, Data: raw}
 			}
 		}
-		fs.short[root], ask.Leaves = true, 0
+		fs.peerWaiting[root], ask.Leaves = true, 0
 	}
 	for i := range blob.GroupLeaves {
 		if ask.Leaves&(1<<i) == 0 {
@@ -112,7 +120,7 @@ func (fs *files) serve() frame {
 		if leaf, err := fs.blobs.ReadLeaf(root, group*blob.GroupLeaves+i); err == nil {
 			return frame{Kind: frameLeaf, Root: ask.Root, Place: uint32(group*blob.GroupLeaves + i), Data: leaf}
 		}
-		fs.short[root] = true
+		fs.peerWaiting[root] = true
 	}
 	fs.serving = nil
 	return frame{Kind: frameDone}
@@ -130,7 +138,7 @@ func (fs *files) handleFrame(ctx context.Context, f frame) error {
 		fs.serving, fs.proven = &f, false
 		return nil
 	case f.Kind == frameMore:
-		delete(fs.resting, root)
+		delete(fs.exhausted, root)
 		return nil
 	case fs.asked == nil || f.Kind != frameDone && root != fs.asked.root():
 		return errFrame
@@ -172,7 +180,7 @@ func (fs *files) finish(ctx context.Context) error {
 	root, written := fs.asked.root(), fs.written
 	fs.asked, fs.written = nil, nil
 	if len(written) == 0 || fs.blobs.Sync(ctx, root) != nil {
-		fs.resting[root] = true
+		fs.exhausted[root] = true
 		return nil
 	}
 	fs.c.b.Agent.LeavesHere(root, written)

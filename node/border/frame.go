@@ -11,21 +11,24 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The kinds of frame between gateways, with the fields that each uses.
+// The kinds of frame between federation gateways, with the fields that each uses. A statement
+// is a signed record about users or the agreement, and a bundle is an encrypted message. A blob
+// is an encrypted file; it is identified by its Root hash and transferred in groups of chunks,
+// called leaves.
 const (
-	frameHello  = iota + 1 // Data: the agreement's sum
+	frameHello  = iota + 1 // Data: the agreement's hash
 	framePing              // no fields
 	frameWords             // IDs: statements that the sender offers
 	frameMail              // IDs: bundles that the sender offers
-	frameHolds             // IDs: the receiver's bundles that the sender holds
+	frameHolds             // IDs: bundles that came from the receiver's network and that the sender still holds
 	frameWant              // IDs: items to be sent
-	frameGot               // IDs: items that are durable here, or of no use
+	frameGot               // IDs: items that the sender has stored durably, or does not need
 	frameWord              // Data: a statement
 	frameBundle            // Data: a bundle
 	framePurge             // Data: a purge record
-	frameAsk               // Root, Place: a group, Leaves: a bit for each missing leaf
-	frameProof             // Root, Place: a group, Data
-	frameLeaf              // Root, Place: a leaf, Data
+	frameAsk               // requests leaves. Root; Place: the group's index; Leaves: a bit for each missing leaf
+	frameProof             // Root; Place: the group's index; Data: the group's Merkle proof
+	frameLeaf              // Root; Place: the leaf's index; Data: the leaf
 	frameDone              // a frameAsk has been answered as far as possible
 	frameMore              // Root: more of this blob is available now
 )

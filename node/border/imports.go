@@ -21,12 +21,14 @@ import (
 )
 
 const (
-	// bucketImports records the held bundles that came from other networks. The key is network
-	// || bundle id. The value is the bundle's size in 4 bytes and, for a file, its descriptor.
+	// bucketImports records the bundles (encrypted messages) that came from other networks and
+	// that this node still holds. The key is network || bundle id. The value is the bundle's
+	// size in 4 bytes and, for a file, its descriptor.
 	bucketImports = "border-imports"
-	// The agent treats these bundles as this node's own, which it neither evicts nor throttles.
-	// So each network is limited here, to 1/storeShare of the store, 1/filesShare of the space
-	// for files, and a rate of FLASH bundles.
+	// The mesh agent treats imported bundles as this node's own, and so neither evicts nor
+	// throttles them. Each other network is therefore limited here, to 1/storeShare of the
+	// store, 1/filesShare of the space for files, and a rate of bundles with FLASH, the highest
+	// precedence.
 	storeShare, filesShare = 16, 4
 	flashPerMinute         = 12
 )
@@ -39,12 +41,13 @@ type imports struct {
 
 	mu           sync.Mutex
 	held         map[bundle.ID]imported
-	bytes, files uint64
+	bytes, files uint64 // total size of the held bundles, and of their files
 }
 
+// An imported describes one held bundle from another network.
 type imported struct {
 	size uint32
-	file blob.Descriptor // zero: none
+	file blob.Descriptor // the file that the bundle refers to; zero if none
 }
 
 func loadImports(b *Border, from identity.NetworkID) (*imports, error) {
@@ -90,7 +93,7 @@ func (in *imports) fits(v imported) bool {
 var errLater = errors.New("not now")
 
 // take submits a received bundle to this network's mesh. If it returns nil, the bundle is
-// durable here or of no use.
+// either stored durably here or not needed.
 func (in *imports) take(ctx context.Context, unit bundle.Bundle) (err error) {
 	id, v := unit.ID(), imported{size: uint32(len(unit.Payload) + mesh.RecordCost)}
 	value := binary.BigEndian.AppendUint32(nil, v.size)

@@ -24,18 +24,20 @@ const (
 	protocol = "outrider-border/1"
 	// idleTimeout is how long a connection may transfer no byte.
 	idleTimeout = 4 * pingEvery
-	// dialWithin bounds the wait for one address, and maxPause the wait between two rounds.
+	// dialWithin bounds the wait for one address. maxPause bounds the pause between two rounds
+	// of dialling all addresses.
 	dialWithin, maxPause = 5 * time.Second, 30 * time.Second
 	// maxUnauthenticated is how many incoming connections may be in their handshake, at most
 	// one from each address.
 	maxUnauthenticated = 8
-	// sendBuffer is small, so that few file leaves are queued ahead of an urgent message.
+	// sendBuffer is the size of the socket's send buffer. It is small, so that little file data
+	// is queued ahead of an urgent message.
 	sendBuffer = 64 << 10
 )
 
-// tlsConfig returns a configuration that proves this node's key, and accepts the peer keys for
-// which accept returns true. It checks no name and no date, because the agreement holds the
-// whole key.
+// tlsConfig returns a configuration that proves this node's key, and accepts the peer keys that
+// the given function approves. It checks no name and no date in the peer's certificate, because
+// the federation agreement states the peer's exact key.
 func tlsConfig(key identity.PrivateKey, accept func(identity.NodeID) bool) (*tls.Config, error) {
 	seed := key.Seed()
 	private := ed25519.NewKeyFromSeed(seed[:])
@@ -145,6 +147,8 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	return egress.Dialer(net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", addr)
 }
 
+// call dials one address and runs the connection until it ends. It reports whether the expected
+// gateway answered.
 func (g *gate) call(ctx context.Context, addr netip.AddrPort) (met bool) {
 	raw, err := g.b.Dial(ctx, addr.String())
 	if err != nil {

@@ -19,9 +19,12 @@ import (
 	"outrider/store"
 )
 
-// Only the members of an epoch know its tags. So a node that encrypts for another network sends
-// the tag to the gateway in a note, and the gateway serves that tag as a recipient's node
-// would.
+// A bundle (an encrypted message) is addressed only by a tag, which changes with the
+// conversation's key. Only the conversation's members know its tags, so the federation gateway
+// cannot tell which bundles are for another network. A node that encrypts for another network
+// therefore sends the tag to the gateway, in a small bundle called a note. The gateway then
+// "serves" that tag: it collects the tag's bundles as a recipient's node would, and forwards
+// them.
 
 const (
 	// noteEvery is how often the note for a tag in use is repeated.
@@ -33,15 +36,18 @@ const (
 	bucketTags = "border-tags"
 )
 
+// A note is identified by the tag that it is addressed to, and the tag that it names.
 type note struct{ to, tag identity.Tag }
 
+// noteTag returns the tag to which notes for an agreement are addressed.
 func noteTag(p federation.Pact) identity.Tag {
 	home := p.Ours.Root.ID()
 	key := identity.Derive(p.TagKey(), identity.LabelBorderTag, home[:])
 	return identity.Tag(key[:8])
 }
 
-// Cross implements chat.Partners.
+// Cross implements chat.Partners. It sends a note that asks the gateway to forward the tag's
+// bundles to p's network, unless such a note was sent within noteEvery.
 func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) error {
 	l := b.currentView().with(p.Abroad.Network)
 	if l == nil {
@@ -54,7 +60,7 @@ func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) e
 	if told && now.Sub(last) < noteEvery {
 		return nil
 	}
-	var key bundle.PurgeKey // never used: another gateway may need the note
+	var key bundle.PurgeKey // the key is discarded, so the note is never purged: another gateway may need it
 	rand.Read(key[:])
 	unit, err := bundle.New(bundle.Header{
 		Version: bundle.Version, Tag: n.to, Precedence: bundle.Priority, Lifetime: b.maxDelay(), Commitment: key.Commit(n.to), Kind: bundle.KindMessage,
@@ -80,11 +86,12 @@ type served struct {
 	b *Border
 
 	mu    sync.Mutex
-	notes map[identity.Tag]identity.NetworkID
-	tags  map[identity.Tag]serving
-	count map[identity.NetworkID]int
+	notes map[identity.Tag]identity.NetworkID // the tags at which notes arrive
+	tags  map[identity.Tag]serving            // the tags that notes have named
+	count map[identity.NetworkID]int          // the number of served tags for each network
 }
 
+// A serving holds a served tag's destination network, and its expiry by the agent's Elapsed.
 type serving struct {
 	to    identity.NetworkID
 	until time.Duration
@@ -165,8 +172,8 @@ func (s *served) of(network identity.NetworkID) (tags []identity.Tag) {
 	return tags
 }
 
-// take starts serving the tag that a note names. A note for which there is no room stays
-// unconsumed, and is reported again at the next start.
+// take starts serving the tag that a note names. If the limit on tags is reached, the note
+// stays unconsumed, so that the agent reports it again when the node next starts.
 func (s *served) take(ctx context.Context, to identity.NetworkID, id bundle.ID) (tag identity.Tag, err error) {
 	unit, err := s.b.Agent.Load(ctx, id)
 	if err != nil {

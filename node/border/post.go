@@ -18,8 +18,8 @@ import (
 // nodes none of it runs.
 type gateway struct {
 	b       *Border
-	exports *exports
-	served  *served // nil until this node is a gateway
+	exports *exports // builds the statements about this network's users
+	served  *served  // the tags (bundle addresses) whose bundles are forwarded; nil until this node is a gateway
 	running sync.WaitGroup
 
 	mu        sync.Mutex
@@ -32,30 +32,32 @@ type gateway struct {
 type gate struct {
 	*gateway
 	network identity.NetworkID
-	imports *imports
+	imports *imports // tracks and limits the bundles received from that network
 
-	sent, received atomic.Uint64
-	told           atomic.Pointer[federation.Sum] // the agreement whose termination the other side has acknowledged
+	sent, received  atomic.Uint64                  // bytes
+	endAcknowledged atomic.Pointer[federation.Sum] // the agreement whose termination the other side has acknowledged
 
-	meeting sync.Mutex  // held while a connection runs, so that only one does
-	state   sync.Mutex  // guards the fields below
-	current *connection // nil if there is none
-	end     context.CancelFunc
-	first   bool // current was dialled by the gateway with the lower id
-	since   time.Time
-	last    time.Time // when the last connection ended, by the node's clock
+	connectionMu   sync.Mutex         // held while a connection runs, so that only one does
+	state          sync.Mutex         // guards the fields below
+	current        *connection        // nil if there is none
+	end            context.CancelFunc // cancels the current connection
+	dialledByLower bool               // the current connection was dialled by the gateway with the lower ID
+	since          time.Time          // when the current connection began
+	last           time.Time          // when the last connection ended, by the node's clock
 }
 
 func newGateway(b *Border) *gateway {
 	return &gateway{b: b, exports: &exports{b: b, rolls: map[federation.Sum]roll{}}, gates: map[identity.NetworkID]*gate{}}
 }
 
-// open reports whether this node has anything to exchange with the other gateway under l.
+// open reports whether this node has anything to exchange with the other gateway under
+// agreement l. That is so while l is not over, and after this network has ended l, until the
+// other side has acknowledged that.
 func (g *gate) open(l *link) bool {
 	if l.Pact.Ours.Border != g.b.self() {
 		return false
 	}
-	told := g.told.Load()
+	told := g.endAcknowledged.Load()
 	return !l.over() || l.state == parted && !l.TheyParted && g.b.Now().Before(l.Until()) && (told == nil || *told != l.Sum())
 }
 
@@ -139,12 +141,14 @@ func (p *gateway) handleEvents(ctx context.Context, events *mesh.Subscription) {
 	}
 }
 
+// arrived handles a bundle with a watched tag. The bundle is either a note, which names a
+// further tag to forward, or a message to offer to the other gateway.
 func (p *gateway) arrived(ctx context.Context, e mesh.Arrived) error {
 	notes, mail := p.served.networkOf(e.Tag)
 	if !notes.IsZero() {
 		tag, err := p.served.take(ctx, notes, e.ID)
 		if c := p.gate(notes).activeConnection(); err == nil && c != nil {
-			return c.offerTag(tag) // the agent does not report again a bundle that a local user has opened
+			return c.offerTag(tag) // offer the tag's stored bundles, since the agent does not report again one that a local user has opened
 		}
 		return err
 	}
@@ -183,7 +187,7 @@ func (g *gate) runConnection(ctx context.Context, conn net.Conn, l *link, dialle
 	defer end()
 	c := newConnection(g, conn, l.Sum())
 	g.state.Lock()
-	if g.current != nil && g.first && !first && time.Since(g.since) < simultaneousDialWindow {
+	if g.current != nil && g.dialledByLower && !first && time.Since(g.since) < simultaneousDialWindow {
 		g.state.Unlock()
 		return
 	}
@@ -192,12 +196,12 @@ func (g *gate) runConnection(ctx context.Context, conn net.Conn, l *link, dialle
 	}
 	g.current = c
 	g.end = end
-	g.first = first
+	g.dialledByLower = first
 	g.since = time.Now()
 	g.state.Unlock()
 
-	g.meeting.Lock()
-	defer g.meeting.Unlock()
+	g.connectionMu.Lock()
+	defer g.connectionMu.Unlock()
 	g.b.Log.Info("contact with another network", "network", g.network.Short())
 	err := c.run(run)
 	c.files.end(ctx)

@@ -14,6 +14,7 @@ type Federation interface {
 	Offer(context.Context, wire.AgreementTerms) (wire.AgreementPaper, error)
 	// Accept signs the other admin's offer, or that admin's answer to this network's offer.
 	Accept(context.Context, wire.AgreementTerms) (wire.AgreementPaper, error)
+	// Part permanently ends the agreement with a network.
 	Part(context.Context, wire.AgreementTerms) (wire.Agreement, error)
 }
 

@@ -19,16 +19,16 @@ import (
 const (
 	inForce = "in_force"
 	// These states are final.
-	ended      = "ended"
-	parted     = "parted"
-	theyParted = "they_parted"
-	void       = "signer_removed"
-	noBorder   = "border_revoked"
-	// These states suspend it.
-	otherArchive = "archive_changed"
-	oldArchive   = "archive_outdated"
-	crowded      = "too_many"
-	noPolicies   = "policies_lost"
+	ended      = "ended"          // its time has run out
+	parted     = "parted"         // this network ended it
+	theyParted = "they_parted"    // the other network ended it
+	void       = "signer_removed" // the admin who signed it was removed
+	noBorder   = "border_revoked" // a gateway's key was revoked
+	// These states suspend the agreement.
+	otherArchive  = "archive_changed"  // this network's archive users are not the agreed ones
+	oldArchive    = "archive_outdated" // an archive user's software does not support federation
+	tooManyPeople = "too_many"         // this network has more participants than an agreement allows
+	noPolicies    = "policies_lost"    // this node has lost policies
 )
 
 // A link is the agreement that applies with one other network, and its state.
@@ -36,7 +36,7 @@ type link struct {
 	federation.Pact
 	chat.Partner
 	state string
-	notes []identity.Tag // the tags of notes to the gateway: this agreement's, then those of earlier ones
+	notes []identity.Tag // the tags (bundle addresses) at which the gateway is told what to forward: this agreement's, then those of earlier ones
 }
 
 func (l *link) network() identity.NetworkID { return l.Abroad.Network }
@@ -50,10 +50,10 @@ func (l *link) over() bool {
 type view struct {
 	links    []*link
 	partners []*chat.Partner
-	abroad   map[identity.UserID]*link
+	abroad   map[identity.UserID]*link // the users of other networks, with their agreements
 	tagKeys  [][32]byte
 
-	roster, rules <-chan struct{} // closed when the view is out of date
+	roster, rules <-chan struct{} // closed when the roster or the policies change, which outdates the view
 	until         time.Time       // when it goes out of date at the latest
 }
 
@@ -173,7 +173,7 @@ func (b *Border) stateOf(p federation.Pact, people int, now time.Time) string {
 	case slices.ContainsFunc(p.Ours.Readers, func(u identity.UserID) bool { return !b.understands(u) }):
 		return oldArchive
 	case people > federation.MaxPeople:
-		return crowded
+		return tooManyPeople
 	}
 	return inForce
 }
@@ -222,14 +222,16 @@ func (v *view) samePeople(o *view) bool {
 	return slices.EqualFunc(v.partners, o.partners, func(p, q *chat.Partner) bool { return slices.Equal(p.Ours, q.Ours) && slices.Equal(p.Theirs, q.Theirs) })
 }
 
-// TagKeys returns the keys of the tags under which other networks' users start epochs with
-// users here.
+// TagKeys returns the keys from which certain tags (bundle addresses) are derived: those at
+// which other networks' users send new conversation keys to users here.
 func (b *Border) TagKeys() [][32]byte { return b.currentView().tagKeys }
 
-// All implements chat.Partners.
+// All returns the other networks with which there is an agreement, in any state. It implements
+// chat.Partners.
 func (b *Border) All() []*chat.Partner { return b.currentView().partners }
 
-// Of implements chat.Partners.
+// Of returns the network of another network's user, and nil for any other user. It implements
+// chat.Partners.
 func (b *Border) Of(user identity.UserID) *chat.Partner {
 	if l := b.currentView().abroad[user]; l != nil {
 		return &l.Partner
@@ -237,8 +239,10 @@ func (b *Border) Of(user identity.UserID) *chat.Partner {
 	return nil
 }
 
-// RosterOf returns the roster that has a user of another network, and the suffix of that user's
-// name. r is nil for any other user. The user's devices are valid only while covered is true.
+// RosterOf returns the roster (member list) of the other network that a user belongs to, and
+// the suffix of that user's name, such as "@allies". The roster is nil if the user is not from
+// another network. The last result reports whether the agreement covers the user; only then are
+// the user's devices valid.
 func (b *Border) RosterOf(user identity.UserID) (r *roster.Roster, suffix string, covered bool) {
 	l := b.currentView().abroad[user]
 	if l == nil {

@@ -38,8 +38,8 @@ func loopbackHost(host string) bool {
 	return err == nil && ip.Unmap().IsLoopback()
 }
 
-// sameFamily returns a filter for addresses of the same IP family as as. The node's sockets
-// listen on one family only.
-func sameFamily(as netip.Addr) func(netip.Addr) bool {
-	return func(ip netip.Addr) bool { return ip.Is4() == as.Is4() }
+// sameFamily returns a filter for addresses of the same IP family as listenAddr. The node's
+// sockets listen on one family only.
+func sameFamily(listenAddr netip.Addr) func(netip.Addr) bool {
+	return func(ip netip.Addr) bool { return ip.Is4() == listenAddr.Is4() }
 }

@@ -21,7 +21,8 @@ func Pushable() []string {
 	}
 }
 
-// CoreAccess returns the settings that a config link for a core replaces, all together.
+// CoreAccess returns the settings for connecting to a core (the optional relay servers). An
+// admin's config link for a core replaces all of them together.
 func CoreAccess() []string {
 	return []string{"core.servers", "core.seed_file", "core.cert_file", "core.key_file", "core.ca_file", "core.pins"}
 }
@@ -81,8 +82,8 @@ type Pushed struct {
 }
 
 // With applies the pushed settings to c, which was read from the file. It returns the result
-// and the pushed settings that took effect. A value that the operator changed in the file after
-// the push wins. If the result is invalid, no pushed setting is applied.
+// and the pushed settings that took effect. If the operator changed a setting in the file after
+// the push, the file's value wins. If the result is invalid, no pushed setting is applied.
 func (c Config) With(list []Pushed) (Config, []Pushed) {
 	out, inForce := c, []Pushed(nil)
 	ofCore := func(p Pushed) bool { return slices.Contains(CoreAccess(), p.Key) }

@@ -10,7 +10,8 @@ import (
 	"outrider/store"
 )
 
-// lasting reads the stored control objects that must outlive their bundles (see Roster.Keeps).
+// lasting reads the stored control objects (certificates, revocations and policies) that must
+// outlive their bundles, the expiring units in which the mesh carries them. See Roster.Keeps.
 func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 	for _, tag := range tags(k.d.Roster) {
 		for r, err := range k.d.Store.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
@@ -19,7 +20,7 @@ func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 			}
 			h, err := bundle.ParseHeader(r.Header)
 			if err != nil {
-				continue // the agent does not load it either
+				continue // the mesh agent does not load such a bundle either
 			}
 			payload, err := k.d.Store.Payload(r.ID)
 			if err == nil && k.d.Roster.Keeps(payload) {
@@ -30,9 +31,10 @@ func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 	return out, nil
 }
 
-// keepAlive republishes control objects before their bundles expire. It reads the list before
-// each pause, not after it: once the node's downtime becomes known, the agent at once drops
-// every bundle that expired during it.
+// keepAlive republishes control objects before their bundles expire. It reads the list of
+// objects before each pause, not after it. The reason is that the mesh agent may learn during
+// the pause how long the node was switched off. It then at once drops every bundle that expired
+// in that time, and only the list still has those objects.
 func (k *Replicator) keepAlive(ctx context.Context, list []rewrap.Held) {
 	keeper := rewrap.New(rewrap.Deps{Self: k.d.Self, Roster: k.d.Roster, Agent: k.agent, Tag: k.tagOf})
 	for firstRound := true; ctx.Err() == nil; firstRound = false {

@@ -1,6 +1,7 @@
 // Package control manages a network's control objects: certificates, revocations and policies.
-// It publishes those created on this node, applies stored and incoming ones to the roster,
-// republishes each before its bundle expires, and keeps a backup copy outside the store.
+// It publishes those created on this node, and applies stored and incoming ones to the roster,
+// the node's view of the network's members. It republishes each object before its bundle (the
+// unit in which the mesh carries it) expires, and keeps a backup copy outside the store.
 //
 // Start with [Open], which loads the roster, and [Replicator.Run].
 //
@@ -44,7 +45,7 @@ type Deps struct {
 	Self   identity.NodeID
 	Roster *roster.Roster
 	Store  *store.Store
-	Agent  *mesh.Shell // not running yet
+	Agent  *mesh.Shell // the mesh agent, which stores and forwards bundles; not running yet
 	Copy   string      // path of the backup copy
 	Shelf  *keep.Shelf // the quarantine for damaged files
 	Log    *slog.Logger
@@ -73,10 +74,10 @@ type Replicator struct {
 
 	restored     [][]byte           // objects that only the backup copy had; to be republished
 	atStart      []rewrap.Held      // the stored objects, as the agent finds them at its start
-	preloaded    map[bundle.ID]bool // those that Open applied and the agent has not yet reported; after Open, only Apply uses it
-	reportsBegun bool               // the agent has reported the first of those
+	preloaded    map[bundle.ID]bool // the objects that Open applied and the agent has not yet reported; after Open, only Apply uses this map
+	reportsBegun bool               // the agent has reported the first preloaded object
 
-	inherited []byte // the record of Roster.Inherit; constant after Open
+	inherited []byte // the record that Roster.Inherit returned, which is saved in the backup copy; constant after Open
 
 	applying sync.Mutex // serialises calls of Deps.Applied
 
@@ -119,9 +120,9 @@ func (k *Replicator) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Listen has the agent watch the control tags of all generations of the network secret. It
-// passes each tag only once, because the agent then reports every bundle that it holds for the
-// tag.
+// Listen has the agent watch the control tags, the addresses on bundles that carry control
+// objects. There is one tag for each generation of the network secret. Listen passes each tag
+// only once, because the agent responds by reporting every bundle that it holds for the tag.
 func (k *Replicator) Listen() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -199,9 +200,9 @@ func RecallWithCopy(known *roster.Roster, s *store.Store, file string, log *slog
 	return Recall(known, s, log)
 }
 
-// recall is Recall that also returns the objects, so that they are read only once: there are
-// more of them than the network has members. It records in preloaded those that the roster
-// accepted.
+// recall is like Recall, but also returns the objects, so that they need not be read again:
+// there are more of them than the network has members. It adds the IDs of those that the roster
+// accepted to the map preloaded.
 func recall(known *roster.Roster, s *store.Store, log *slog.Logger, preloaded map[bundle.ID]bool) (list []rewrap.Held, err error) {
 	var damaged []store.Op
 	for _, tag := range tags(known) {
@@ -236,9 +237,9 @@ func recall(known *roster.Roster, s *store.Store, log *slog.Logger, preloaded ma
 	return list, nil
 }
 
-// Apply applies a control object that the agent has stored to the roster. The bundle is never
-// marked as consumed, so after a restart the agent reports all objects again. Apply skips those
-// that Open has already applied.
+// Apply takes a control object that the agent has stored, and applies it to the roster. The
+// bundle is never marked as consumed, so after a restart the agent reports all objects again.
+// Apply skips those that Open has already applied.
 func (k *Replicator) Apply(ctx context.Context, id bundle.ID) {
 	if k.preloaded[id] {
 		delete(k.preloaded, id)

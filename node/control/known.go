@@ -17,10 +17,11 @@ import (
 	"outrider/store/keep"
 )
 
-// The roster is built from the encrypted control objects in the store. If the disk corrupts
-// them, an isolated node would know no names, and its users could not log in by name. So a file
-// in the data directory holds a backup copy, encrypted in the same way. It consists of
-// knownMagic, and then each object preceded by its length in 4 bytes.
+// The roster, the node's view of the network's members, is built from the encrypted control
+// objects (certificates, revocations and policies) in the store. If the disk corrupts them, an
+// isolated node would know no names, and its users could not log in by name. So a file in the
+// data directory holds a backup copy, encrypted in the same way. It consists of knownMagic, and
+// then each object preceded by its length in 4 bytes.
 const (
 	knownMagic = "outrider known 1\n"
 	knownMax   = 8 << 20 // bytes; neighbours resend the objects that do not fit
@@ -56,8 +57,9 @@ func parseKnown(raw []byte) (objects [][]byte, err error) {
 	return objects, nil
 }
 
-// inheritedPrefix marks the first entry as the record of Roster.Inherit. Release 2 skips it as
-// an object that it cannot open, and writes the file without it.
+// inheritedPrefix marks the file's first entry as the record that Roster.Inherit returns,
+// rather than a control object. A node of release 2 skips that entry as an object that it
+// cannot decrypt, and rewrites the file without it.
 const inheritedPrefix = "\x00\x00\x00\x00inherited\n"
 
 func joinKnown(objects [][]byte, record []byte) []byte {

@@ -90,9 +90,9 @@ func (k *Replicator) publish(ctx context.Context) error {
 	}
 }
 
-// Import stores control objects that a person has brought, and applies them to the roster.
-// Unlike this node's own objects, one that cannot be verified yet does not wait: the error is
-// mesh.ErrLater.
+// Import stores control objects that a person has brought, and applies them to the roster. If
+// an object cannot be verified yet, Import fails with mesh.ErrLater, whereas this node's own
+// objects would wait in the queue.
 func (k *Replicator) Import(ctx context.Context, objects []roster.Object) error {
 	for _, o := range objects {
 		payload, err := k.d.Roster.Seal(o)
@@ -123,9 +123,9 @@ func (k *Replicator) publishAll(ctx context.Context, list []Object) error {
 	return nil
 }
 
-// publishOne stores an object and applies it to the roster at once, because the agent would
-// report it only after all earlier events. If the object's issuer is not known yet, it retries
-// at each change of the roster.
+// publishOne stores an object and applies it to the roster at once, rather than wait for the
+// mesh agent to report it after all earlier events. If the object's issuer is not known yet,
+// publishOne retries at each change of the roster.
 func (k *Replicator) publishOne(ctx context.Context, p Object) error {
 	for {
 		changed := k.d.Roster.Changed()

@@ -51,9 +51,9 @@ func checkArchive(_ context.Context, e Env) (out []Finding) {
 }
 
 // checkArchiveDir checks that an archive directory is writable, has space and is unaltered.
-// known is the last record according to the node. If it is nil, a changed last record cannot be
-// detected.
-func checkArchiveDir(dir string, known *compliance.Head) []Finding {
+// knownHead identifies the archive's last record according to the node. If knownHead is nil, a
+// changed last record cannot be detected.
+func checkArchiveDir(dir string, knownHead *compliance.Head) []Finding {
 	st, err := os.Stat(dir)
 	switch {
 	case err == nil && !st.IsDir(), errors.Is(err, os.ErrNotExist):
@@ -73,9 +73,9 @@ func checkArchiveDir(dir string, known *compliance.Head) []Finding {
 		return nil
 	}
 	if size == 0 || others {
-		known = nil // the head may belong to journals with another prefix
+		knownHead = nil // the last record may be in a journal file with another prefix, which is not verified here
 	}
-	rep, err := compliance.Verify(compliance.Options{Dir: dir}, known, nil)
+	rep, err := compliance.Verify(compliance.Options{Dir: dir}, knownHead, nil)
 	if err != nil || rep.Sound() {
 		return nil
 	}

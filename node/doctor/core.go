@@ -11,14 +11,14 @@ import (
 	"outrider/offline/coresync"
 )
 
-// coreSkewMax is the largest difference between the core's clock and this node's that is not
-// reported. The core ages bundles by its own clock alone, so skew confuses people but does not
-// affect delivery.
+// coreSkewMax is the largest difference between the clock of the core (the optional relay
+// servers) and this node's clock that is not reported. The core expires stored messages by its
+// own clock alone, so skew confuses people but does not affect delivery.
 const coreSkewMax = 5 * time.Minute
 
-// checkCore checks the connection to the core (the optional relay servers), if one is
-// configured: whether the credentials load, and the state that the running node reports. A node
-// that reaches the core through a gateway checks that gateway instead.
+// checkCore checks the connection to the core, if one is configured: whether the credentials
+// load, and the state that the running node reports. If this node reaches the core through a
+// gateway (another node that is connected to the core), checkCore checks that gateway instead.
 func checkCore(_ context.Context, e Env) (out []Finding) {
 	if g := e.Running.Core.Gateway; g != nil {
 		return checkGateway(*g)

@@ -18,8 +18,9 @@
 //     unknown (source addresses, rate limits), nothing is reported. Without root, the check
 //     connects to one of the machine's own addresses: a failure is a finding, but success
 //     proves nothing.
-//   - Warnings exit with 10, as faults do, since a script asks whether anything needs doing. So
-//     a machine without AES instructions never exits with 0.
+//   - Warnings make the command exit with status 10, as faults do, since a script asks whether
+//     anything needs doing. So on a machine without AES instructions, which always gets a
+//     warning, the command never exits with 0.
 //   - All work is bounded: 2 s for each port probe, 5 s for each external program, 10 s for the
 //     node, and 16 jumps and 100,000 rules for a packet.
 package doctor
@@ -50,9 +51,9 @@ const (
 // Folder describes a node's data directory, as read without locking or changing it.
 type Folder struct {
 	State    Condition
-	Why      string    // why the state file is unusable, or ""; if State is Good, its redundant copy is in use
+	Why      string    // what is wrong with the state file, or ""; if State is still Good, the file's redundant copy is in use
 	Network  bool      // the node belongs to a network
-	Enrolled bool      // the node has met its network
+	Enrolled bool      // the node has been in contact with its network, or founded it
 	Seeds    []string  // peer addresses from the join link
 	Floor    time.Time // lower bound on the true time: an earlier clock is wrong
 	Crashed  time.Time // time of the last crash; zero if there was none
@@ -83,7 +84,7 @@ type Running struct {
 	PID      int  // 0 if not known
 	Version  string
 	Uptime   time.Duration
-	Enrolled bool
+	Enrolled bool      // the node has been in contact with its network, or founded it
 	Peers    int       // number of peers ever known
 	Linked   int       // number of peers in contact now
 	Heard    time.Time // when any peer was last heard
@@ -96,8 +97,8 @@ type Running struct {
 	Shares   []Share        // the store's quotas that are full
 	Warnings []wire.Warning // the warnings in the node's status
 	Carry    Carry
-	Endings  []Ending
-	Disk     string // why the node cannot write to its disk, or ""
+	Endings  []Ending // certificates that expire soon or have expired, and do not renew themselves
+	Disk     string   // why the node cannot write to its disk, or ""
 	// TAKRefused counts connections to the TAK bridge that had no valid client certificate.
 	TAKRefused uint64
 	// TAKOldTLS counts connections that offered no TLS version that the bridge accepts.
@@ -108,7 +109,8 @@ type Running struct {
 	// ClockHidden is set if the node is not permitted to read the kernel's clock status.
 	ClockHidden bool
 	Radio       Radio
-	// Disputed is a date ahead of the node's clock, signed by the admin DisputedBy; or zero.
+	// Disputed is a date that an admin has signed and that is ahead of the node's clock, or
+	// zero if there is none. DisputedBy names that admin.
 	Disputed   time.Time
 	DisputedBy string
 }
@@ -139,9 +141,9 @@ type Core struct {
 	Error string
 	Since time.Time     // when the connection was last up; zero if it never was
 	Skew  time.Duration // difference between the core's clock and the node's
-	Full  bool          // the core has no space left for this unit
+	Full  bool          // the core has no space left for this node's unit, the nodes that share its mesh
 
-	Gateway *wire.Gateway // the best gateway, for a node without a backhaul
+	Gateway *wire.Gateway // the best node through which to reach the core, if this node has no connection of its own
 }
 
 // Env is the input to the checks.

@@ -19,7 +19,7 @@ const maxListedEndings = 5
 // checkEndings warns, weeks ahead, of users and nodes whose certificates expire.
 func checkEndings(_ context.Context, e Env) (out []Finding) {
 	list, now := e.Running.Endings, e.Now()
-	if now.Before(e.Folder.Floor) { // the node, too, never uses a time before the floor
+	if now.Before(e.Folder.Floor) { // Floor is a lower bound on the true time, and the node never uses an earlier time either
 		now = e.Folder.Floor
 	}
 	for i, x := range list {

@@ -198,11 +198,11 @@ func parsePorts(text string) any {
 	return map[string]any{"prefix": text} // a form that the evaluator treats as unknown
 }
 
-// parseSet converts a comma-separated list to an nft set, applying of to each element.
-func parseSet(text string, of func(string) any) any {
+// parseSet converts a comma-separated list to an nft set, applying parseElement to each element.
+func parseSet(text string, parseElement func(string) any) any {
 	var out []any
 	for _, s := range strings.Split(text, ",") {
-		out = append(out, of(s))
+		out = append(out, parseElement(s))
 	}
 	return map[string]any{"set": out}
 }

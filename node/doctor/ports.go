@@ -89,23 +89,23 @@ func checkPage(ctx context.Context, e Env) (out []Finding) {
 	return out
 }
 
-// checkCertificate checks that the listener at at answers, and that its certificate has not
-// expired and names the machine's addresses.
-func checkCertificate(ctx context.Context, e Env, at netip.AddrPort) (out []Finding) {
-	to := at
-	if at.Addr().IsUnspecified() {
-		to = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), at.Port())
+// checkCertificate checks that the listener at listenAddr answers, and that its certificate has
+// not expired and names the machine's addresses.
+func checkCertificate(ctx context.Context, e Env, listenAddr netip.AddrPort) (out []Finding) {
+	to := listenAddr
+	if listenAddr.Addr().IsUnspecified() {
+		to = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), listenAddr.Port())
 	}
 	cert, err := handshake(ctx, to.String())
 	if err != nil {
-		return []Finding{found("page-silent", "address", at.String(), "why", errnoText(err))}
+		return []Finding{found("page-silent", "address", listenAddr.String(), "why", errnoText(err))}
 	}
 	if e.Now().After(cert.NotAfter) {
-		out = append(out, found("page-certificate-expired", "address", at.String(), "end", cert.NotAfter.Local().Format("2006-01-02 15:04")))
+		out = append(out, found("page-certificate-expired", "address", listenAddr.String(), "end", cert.NotAfter.Local().Format("2006-01-02 15:04")))
 	}
-	want := []netip.Addr{at.Addr()}
-	if at.Addr().IsUnspecified() {
-		want = slices.DeleteFunc(externalAddrs(), func(a netip.Addr) bool { return a.Is4() != at.Addr().Is4() })
+	want := []netip.Addr{listenAddr.Addr()}
+	if listenAddr.Addr().IsUnspecified() {
+		want = slices.DeleteFunc(externalAddrs(), func(a netip.Addr) bool { return a.Is4() != listenAddr.Addr().Is4() })
 	}
 	var missing []string
 	for _, a := range want {
@@ -114,7 +114,7 @@ func checkCertificate(ctx context.Context, e Env, at netip.AddrPort) (out []Find
 		}
 	}
 	if len(missing) > 0 {
-		out = append(out, found("page-certificate-address", "address", at.String(), "missing", join(missing)))
+		out = append(out, found("page-certificate-address", "address", listenAddr.String(), "missing", join(missing)))
 	}
 	return out
 }
@@ -188,8 +188,9 @@ func iptablesProgram(in *chain) string {
 	return name
 }
 
-// openPortFix returns the command that opens port p in the chain that drops it. It must be that
-// chain: a packet that one chain accepts can still be dropped by another.
+// openPortFix returns the command that opens port p in the given chain, which is the one that
+// drops the packet. An accept rule in another chain would not help, because a packet that one
+// chain accepts can still be dropped by another.
 func openPortFix(in *chain, p config.Port) string {
 	if in.legacy || in.Family != "inet" && inboundHooks[in.Name] != "" { // upper-case chain names belong to iptables, even under nftables
 		line := fmt.Sprintf("%s -I %s -p %s --dport %d -j ACCEPT", iptablesProgram(in), in.Name, p.Proto, p.Port)
@@ -225,9 +226,9 @@ func probeOwnPorts(ctx context.Context, e Env, ports []config.Port) (out []Findi
 	return out
 }
 
-// canConnect reports whether a connection to the local address at succeeds, or cannot be
-// tested. If the port has no listener, as the call port has between calls, it listens there
-// briefly itself.
+// canConnect reports whether a connection to a local address succeeds, or cannot be tested. If
+// nothing listens on the port, as is the case for the call port between calls, canConnect
+// listens there briefly itself.
 func canConnect(ctx context.Context, e Env, at netip.AddrPort) bool {
 	if l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at)); err == nil {
 		defer l.Close()

@@ -166,8 +166,9 @@ func (r *ruleset) chain(family, table, name string) *chain {
 	return nil
 }
 
-// drops describes the rule or policy that certainly drops p, and returns its base chain. why is
-// "" if there is none.
+// drops returns a description of the rule or policy that certainly drops p, and the base chain
+// (the one attached to a hook) in which the packet was dropped. The description is "" if
+// nothing certainly drops p.
 func (r *ruleset) drops(p packet) (why string, in *chain) {
 	r.steps, r.outcomes = 0, map[*chain]outcome{}
 	family, _ := p.family()

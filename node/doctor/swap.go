@@ -95,8 +95,8 @@ func deviceOf(sys, name string) (string, bool) {
 	return filepath.Join(sys, "dev/block", fmt.Sprintf("%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev)))), err == nil
 }
 
-// isEncryptedDevice reports whether the block device with sysfs directory at is a dm-crypt
-// device, or is built only from such devices.
+// isEncryptedDevice reports whether the block device with the given sysfs directory is a
+// dm-crypt device, or is built only from such devices.
 func isEncryptedDevice(at string, depth int) bool {
 	if uuid, err := os.ReadFile(filepath.Join(at, "dm/uuid")); err == nil && strings.HasPrefix(string(uuid), "CRYPT-") {
 		return true

@@ -147,9 +147,10 @@ func (b *budget) spend(name, target string) error {
 // local reports whether a clean path stays inside the folder.
 func local(p string) bool { return !path.IsAbs(p) && p != ".." && !strings.HasPrefix(p, "../") }
 
-// inside returns a link's target as the shortest relative path from the link, and false if it is
-// outside the folder. Such a path goes up first and then only down. No entry is below a link, so
-// going up passes only real folders, and no chain of such links can escape.
+// inside returns a symbolic link's target as the shortest relative path from the link, and
+// false if the target is outside the folder. A shortest path first goes up with ".." and then
+// only down. No entry of an archive lies below a link, so going up passes only real folders.
+// Therefore no chain of such links can escape the folder.
 func inside(link, target string) (string, bool) {
 	to := path.Join(path.Dir(link), target)
 	if target == "" || path.IsAbs(target) || !local(to) {

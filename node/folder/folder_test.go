@@ -335,7 +335,7 @@ func FuzzArchive(f *testing.F) {
 			t.Fatalf("cleaned again: %v, %+v", err, report)
 		}
 		kinds := map[string]Kind{".": Dir}
-		_, err = lay(bytes.NewReader(b), newBlind(func(e Entry, _ io.Reader) error {
+		_, err = lay(bytes.NewReader(b), newCaseless(func(e Entry, _ io.Reader) error {
 			name := filepath.Base(e.Path)
 			if !filepath.IsLocal(e.Path) || kinds[filepath.Dir(e.Path)] != Dir || kinds[e.Path] != "" || len(name) > maxName || portable(name) != name {
 				t.Fatalf("%+v", e)

@@ -28,14 +28,16 @@ var (
 // destination treats as equal.
 type layout struct {
 	destination destination
-	rule        func(name string) string
+	rule        func(name string) string // cleans a name for the destination
 	report      Report
 	moved       map[string]string // the destination paths of entries whose path has changed
-	links       []Entry
-	dirs        []Entry // with their destination paths
-	clashes     int
+	links       []Entry           // the links, which are written after all other entries
+	dirs        []Entry           // with their destination paths
+	clashes     int               // how many numbers above fewClashes have been used
 }
 
+// lay writes the entries of the archive r to a destination, cleaning each name with the given
+// function.
 func lay(r io.Reader, g destination, rule func(string) string) (*layout, error) {
 	l := &layout{destination: g, rule: rule, moved: map[string]string{}}
 	err := read(r, &l.report, func(e Entry, content io.Reader) error {
@@ -80,8 +82,9 @@ func (l *layout) mappedPath(p string) string {
 	return here
 }
 
-// fewClashes is how many numeric suffixes are tried in sequence. After that a number is used that
-// no name has had, so that many similar names cost no more than as many different ones.
+// fewClashes is the highest numeric suffix that is tried in sequence for a name that is taken.
+// Beyond it, a number is used that no name has had yet. This keeps the work linear for an
+// archive with many clashing names.
 const fewClashes = 9
 
 func (l *layout) put(e Entry, content io.Reader) error {

@@ -50,12 +50,13 @@ func portable(name string) string {
 	return kept + strings.Repeat("_", len(name)-len(kept))
 }
 
-// Portable returns a form of name, of at most most bytes, that any filesystem accepts unchanged.
-func Portable(name string, most int) string {
-	return portable(fitTo(portable(name), "", most))
+// Portable returns a form of name, of at most maxBytes bytes, that any filesystem accepts unchanged.
+func Portable(name string, maxBytes int) string {
+	return portable(fitTo(portable(name), "", maxBytes))
 }
 
-// ascii is for a filesystem that is mounted with a narrow character set.
+// ascii returns a portable name without non-ASCII characters, for a filesystem that is mounted
+// with a narrow character set.
 func ascii(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r > unicode.MaxASCII {
@@ -67,15 +68,16 @@ func ascii(name string) string {
 
 func numbered(name string, n int) string { return fit(name, " ("+strconv.Itoa(n)+")") }
 
-// fit inserts mark before a name's extension, and truncates the stem so that the result fits maxName.
-func fit(name, mark string) string { return fitTo(name, mark, maxName) }
+// fit inserts a suffix before a name's extension, and truncates the stem so that the result
+// fits maxName.
+func fit(name, stemSuffix string) string { return fitTo(name, stemSuffix, maxName) }
 
-func fitTo(name, mark string, most int) string {
+func fitTo(name, stemSuffix string, maxBytes int) string {
 	ext := path.Ext(name)
 	if len(ext) > 32 || ext == name {
 		ext = ""
 	}
-	return cut(name[:len(name)-len(ext)], most-len(mark)-len(ext)) + mark + ext
+	return cut(name[:len(name)-len(ext)], maxBytes-len(stemSuffix)-len(ext)) + stemSuffix + ext
 }
 
 // cut truncates s to at most n bytes, at a character boundary.

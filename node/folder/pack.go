@@ -32,8 +32,9 @@ func header(top string, e Entry) *tar.Header {
 	return h
 }
 
-// Cleaned converts any tar archive to a folder archive for the file name, with only what the format
-// keeps. The report is complete when the reader has reached its end.
+// Cleaned converts any tar archive to this package's format, dropping whatever that format does
+// not keep. The given file name determines the name of the top folder. The report is complete
+// when the returned reader has reached its end.
 func Cleaned(r io.Reader, name string, report *Report) io.ReadCloser {
 	return Pulled(func(w io.Writer) error { return clean(w, r, name, report) }, nil)
 }

@@ -6,20 +6,21 @@ import (
 	"iter"
 )
 
-// Pulled returns a reader for the output of write. Unlike with a pipe, write runs only during Read,
-// so its own source is not touched before the first Read or after Close. Close also closes source,
-// unless that is nil.
-func Pulled(write func(io.Writer) error, source io.Closer) io.ReadCloser {
+// Pulled returns a reader for the output of the function produce. Unlike with a pipe, produce
+// runs only during Read, so whatever it reads from is not touched before the first Read or
+// after Close. Close also closes the given Closer, unless that is nil.
+func Pulled(produce func(io.Writer) error, source io.Closer) io.ReadCloser {
 	p := &puller{source: source}
-	p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = write(&yielder{yield: yield}) })
+	p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = produce(&yielder{yield: yield}) })
 	return p
 }
 
+// A puller is the reader that Pulled returns. It runs the producing function as a coroutine.
 type puller struct {
 	next   func() ([]byte, bool)
 	stop   func()
 	source io.Closer
-	rest   []byte
+	rest   []byte // output that has not been read yet
 	err    error
 }
 
@@ -43,6 +44,7 @@ func (p *puller) Close() error {
 	return p.source.Close()
 }
 
+// A yielder is the writer that hands the producing function's output to a puller.
 type yielder struct {
 	yield  func([]byte) bool
 	closed bool

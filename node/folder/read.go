@@ -38,11 +38,12 @@ type reader struct {
 	budget budget
 }
 
-// read calls each with every entry that stays inside the folder, and its content, and records the
-// other entries in report. "." comes first, every folder precedes its contents, no path occurs
-// twice, and nothing is below a link. It reads r to the end, to detect truncation.
-func read(r io.Reader, report *Report, each func(Entry, io.Reader) error) error {
-	rd := &reader{src: source{r: r}, report: report, each: each, top: ".", seen: map[string]Kind{}}
+// read calls visit for every entry that stays inside the folder, with the entry's content, and
+// records the other entries in the report. "." comes first, every folder precedes its contents,
+// no path occurs twice, and nothing is below a link. It reads r to the end, to detect
+// truncation.
+func read(r io.Reader, report *Report, visit func(Entry, io.Reader) error) error {
+	rd := &reader{src: source{r: r}, report: report, each: visit, top: ".", seen: map[string]Kind{}}
 	rd.tar = tar.NewReader(bufio.NewReaderSize(&rd.src, bufferSize))
 	for {
 		h, err := rd.tar.Next()

@@ -15,10 +15,11 @@ import (
 	"outrider/store/keep"
 )
 
-// Unpack atomically writes the folder in an archive as dir: it is built next to dir under a hidden
-// name, and renamed when everything is synced. If dir exists, the error is fs.ErrExist, unless
-// replace is true; then the old dir is kept under the name aside.
-func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string, err error) {
+// Unpack atomically writes the folder in an archive as dir. The folder is built next to dir
+// under a hidden name, and renamed when everything is synced. If dir exists and replace is
+// false, the error is fs.ErrExist. If replace is true, the existing dir is renamed, and its new
+// path is returned as oldDir.
+func Unpack(r io.Reader, dir string, replace bool) (report Report, oldDir string, err error) {
 	dir = filepath.Clean(dir)
 	if _, err := os.Lstat(dir); err == nil && !replace {
 		return report, "", &fs.PathError{Op: "unpack", Path: dir, Err: fs.ErrExist}
@@ -39,11 +40,11 @@ func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string,
 		return report, "", err
 	}
 	if _, err := os.Lstat(dir); err == nil && replace {
-		if aside, err = moveAside(dir); err != nil {
+		if oldDir, err = moveAside(dir); err != nil {
 			return report, "", err
 		}
 	}
-	return report, aside, Rename(work, dir)
+	return report, oldDir, Rename(work, dir)
 }
 
 var errRenaming = errors.New("the driver of this filesystem empties a folder that is renamed; mount it with the kernel's")

@@ -18,19 +18,19 @@ import (
 // notesName is the file next to the folder in a zip that lists the renamed and omitted entries.
 const notesName = "changed names.txt"
 
-// A blind is a destination that compares names like the least exact filesystem, ignoring case and
-// Unicode form, because a zip may be unpacked anywhere.
-type blind struct {
+// A caseless is a destination that compares names like the least exact filesystem, ignoring
+// case and Unicode form, because a zip may be unpacked anywhere.
+type caseless struct {
 	taken map[string]bool
 	fold  cases.Caser
 	write func(Entry, io.Reader) error
 }
 
-func newBlind(write func(Entry, io.Reader) error) *blind {
-	return &blind{taken: map[string]bool{}, fold: cases.Fold(), write: write}
+func newCaseless(write func(Entry, io.Reader) error) *caseless {
+	return &caseless{taken: map[string]bool{}, fold: cases.Fold(), write: write}
 }
 
-func (b *blind) put(e Entry, content io.Reader) error {
+func (b *caseless) put(e Entry, content io.Reader) error {
 	key := b.fold.String(strings.ToUpper(norm.NFD.String(e.Path)))
 	if b.taken[key] {
 		return fs.ErrExist
@@ -46,19 +46,20 @@ type Listing struct {
 	More    bool    `json:"more"` // one of the three lists was truncated
 }
 
-// List reads a whole archive, and returns at most most elements of each list.
-func List(r io.Reader, most int) (Listing, error) {
+// List reads a whole archive and describes it. The lists of entries, omissions and renamings
+// each have at most limit elements.
+func List(r io.Reader, limit int) (Listing, error) {
 	out := Listing{Entries: []Entry{}}
-	l, err := lay(r, newBlind(func(e Entry, _ io.Reader) error {
-		out.More = len(out.Entries) == most
+	l, err := lay(r, newCaseless(func(e Entry, _ io.Reader) error {
+		out.More = len(out.Entries) == limit
 		if !out.More {
 			out.Entries = append(out.Entries, e)
 		}
 		return nil
 	}), portable)
 	out.Report = l.report
-	out.More = out.More || len(out.LeftOut) > most || len(out.Renamed) > most
-	out.LeftOut, out.Renamed = out.LeftOut[:min(most, len(out.LeftOut))], out.Renamed[:min(most, len(out.Renamed))]
+	out.More = out.More || len(out.LeftOut) > limit || len(out.Renamed) > limit
+	out.LeftOut, out.Renamed = out.LeftOut[:min(limit, len(out.LeftOut))], out.Renamed[:min(limit, len(out.Renamed))]
 	return out, err
 }
 
@@ -77,7 +78,7 @@ func Zip(w io.Writer, r io.Reader, name string, links bool) error {
 		return blocks, nil
 	})
 	top := topName(name)
-	l, err := lay(r, newBlind(func(e Entry, content io.Reader) error {
+	l, err := lay(r, newCaseless(func(e Entry, content io.Reader) error {
 		if e.Kind == Link && !links {
 			return errNoLinks
 		}

@@ -18,7 +18,8 @@ import (
 	"outrider/store/vault"
 )
 
-// useMinimumCost is set by tests, which encrypt hundreds of keys.
+// useMinimumCost makes KeyCost return the lowest password-hashing cost. Tests set it, because
+// they encrypt hundreds of keys.
 var useMinimumCost atomic.Bool
 
 // SealAtFloor makes KeyCost return the lowest password-hashing cost that a node accepts, for
@@ -36,21 +37,23 @@ func KeyCost() kdf.Params {
 
 // Accounts manages the files of the users hosted on this node. Each user has a keystore (their
 // keys, encrypted with their password) and a vault (the erasable secrets that decrypt their
-// messages). It implements chat.Accounts.
+// messages). A keystore or vault that is replaced is "set aside": it is moved, still encrypted,
+// to a numbered subdirectory. Accounts implements chat.Accounts.
 type Accounts struct {
-	dir     string      // the parent of all users' directories
-	shelf   *keep.Shelf // the quarantine for corrupt files
-	folders *folders
-	state   hostedState
-	rule    atomic.Pointer[func(identity.UserID, []byte) error] // optional check of new passwords
+	dir          string      // the parent of all users' directories
+	shelf        *keep.Shelf // the quarantine for corrupt files
+	folders      *folders
+	state        hostedState
+	passwordRule atomic.Pointer[func(identity.UserID, []byte) error] // optional check of new passwords
 }
 
 // hostedState gives access to the list of hosted users in the state file.
 type hostedState interface {
 	hostedUsers() []hosted
-	// countAside increments the number of times that a user's keys were replaced, and returns
-	// the new count. Before it saves the count, it calls prepare to write the new keys.
-	countAside(user identity.UserID, prepare func(aside uint32) error) (aside uint32, err error)
+	// countReplacement increments the number of times that a user's keys were replaced, and
+	// returns the new count. Before it saves the count, it calls the function prepare with that
+	// count, to write the new keystore.
+	countReplacement(user identity.UserID, prepare func(replacement uint32) error) (replacement uint32, err error)
 }
 
 func newAccounts(dir string, shelf *keep.Shelf, state hostedState) *Accounts {
@@ -75,7 +78,7 @@ func (a *Accounts) Users() ([]identity.UserID, error) {
 // Keystore returns a hosted user's keys, encrypted with their password. It first completes any
 // key or password change that a crash interrupted.
 func (a *Accounts) Keystore(user identity.UserID) ([]byte, error) {
-	if err := a.settle(user); err != nil {
+	if err := a.finishReplacement(user); err != nil {
 		return nil, err
 	}
 	if err := a.dropRuinedVault(user); err != nil {
@@ -87,8 +90,8 @@ func (a *Accounts) Keystore(user identity.UserID) ([]byte, error) {
 	return a.readKeystore(user)
 }
 
-// dropRuinedVault sets aside a vault that is wholly unreadable, and with it the messages that
-// it decrypted. The user continues with a new vault.
+// dropRuinedVault sets the user's vault aside if it is wholly unreadable. The messages that its
+// secrets decrypted are set aside too. The user continues with a new vault.
 func (a *Accounts) dropRuinedVault(user identity.UserID) error {
 	dir := filepath.Join(a.folder(user), Vault)
 	if !vault.Ruined(dir, vault.Options{}) {
@@ -131,7 +134,7 @@ func (a *Accounts) SaveKeystore(user identity.UserID, sealed []byte) error {
 // corruption loses the affected secrets, but does not prevent a login.
 func (a *Accounts) OpenVault(user identity.UserID, kek [32]byte) (chat.Vault, error) {
 	v, err := a.folders.Open(a.folder(user), kek)
-	if errors.Is(err, vault.ErrLost) { // the root page is lost, which only the key can reveal; the next login gets a new vault
+	if errors.Is(err, vault.ErrLost) { // the vault's root page is lost, which shows only when the key is tried; the next login gets a new vault
 		err = errors.Join(err, a.renewVault(user))
 	}
 	if errors.Is(err, vault.ErrWrongKey) { // the password was changed while this one was being checked
@@ -164,14 +167,15 @@ func (a *Accounts) OpenKeys(ctx context.Context, user identity.UserID, password 
 	return chat.OpenKeys(ctx, user, password, sealed)
 }
 
-// Lock changes a user's password. It also re-encrypts keys that were set aside under the old
-// password. old is nil if the user gave a recovery phrase instead. If the error wraps ErrLater,
-// the new password is in effect nevertheless.
+// Lock changes a user's password. It also re-encrypts those keystores that were set aside and
+// that the old password opens. The parameter old is that password, or nil if the user gave a
+// recovery phrase instead. If the error wraps ErrLater, the new password is in effect
+// nevertheless, and only the change of the vault's key waits for the next login.
 func (a *Accounts) Lock(ctx context.Context, user identity.UserID, name string, keys chat.Keys, old, password []byte) error {
 	if err := a.checkPassword(user, name, password); err != nil {
 		return fmt.Errorf("home: seal keys: %w", err)
 	}
-	for n := range a.asideOf(user) {
+	for n := range a.replacementCount(user) {
 		if err := a.folders.LockAside(ctx, a.asideDir(user, n+1), user, old, password, KeyCost()); err != nil {
 			return err
 		}
@@ -199,7 +203,7 @@ func (a *Accounts) EndRecovery(user identity.UserID) error {
 func (a *Accounts) Recover(seed [32]byte) (user identity.UserID, keys chat.Keys, ok bool) {
 	own := identity.PrivateKeyFromSeed(seed).Public()
 	for _, u := range a.state.hostedUsers() {
-		if a.settle(u.ID) != nil {
+		if a.finishReplacement(u.ID) != nil {
 			continue
 		}
 		sealed, err := a.folders.Read(a.folder(u.ID), Recovery, nil)
@@ -213,8 +217,8 @@ func (a *Accounts) Recover(seed [32]byte) (user identity.UserID, keys chat.Keys,
 	return user, keys, false
 }
 
-// asideOf returns how many times a user's keys have been replaced on this node.
-func (a *Accounts) asideOf(id identity.UserID) uint32 {
+// replacementCount returns how many times a user's keys have been replaced on this node.
+func (a *Accounts) replacementCount(id identity.UserID) uint32 {
 	list := a.state.hostedUsers()
 	if at := slices.IndexFunc(list, func(u hosted) bool { return u.ID == id }); at >= 0 {
 		return list[at].Aside

@@ -14,38 +14,42 @@ import (
 	"outrider/store/keep"
 )
 
-// When a user's keys are replaced, the old keystore and its vault are "set aside": moved, still
-// encrypted, to the directory aside-N. N is a counter in the state file, and saving it commits
-// the replacement. The new keystore is written beforehand as next-N. Afterwards settle moves
-// the files into place, also after a crash.
+// When a user's keys are replaced, the old keystore (the password-encrypted keys) and its vault
+// (the secrets that decrypt messages) are "set aside": moved, still encrypted, to the directory
+// aside-N. N numbers the user's replacements. It is a counter in the state file, and saving it
+// commits the replacement. The new keystore is written beforehand as next-N. Afterwards
+// finishReplacement moves the files into place, also after a crash.
 
-func (a *Accounts) nextKeystore(id identity.UserID, aside uint32) string {
-	return filepath.Join(a.folder(id), "next-"+strconv.FormatUint(uint64(aside), 10))
+func (a *Accounts) nextKeystore(id identity.UserID, replacement uint32) string {
+	return filepath.Join(a.folder(id), "next-"+strconv.FormatUint(uint64(replacement), 10))
 }
 
-func (a *Accounts) asideDir(id identity.UserID, aside uint32) string {
-	return filepath.Join(a.folder(id), "aside-"+strconv.FormatUint(uint64(aside), 10))
+func (a *Accounts) asideDir(id identity.UserID, replacement uint32) string {
+	return filepath.Join(a.folder(id), "aside-"+strconv.FormatUint(uint64(replacement), 10))
 }
 
-// prepare writes a user's next keystore, which takes effect once the counter reaches aside.
-func (a *Accounts) prepare(id identity.UserID, aside uint32, sealed []byte) error {
-	return writeRedundant(a.nextKeystore(id, aside), sealed)
+// writeNextKeystore writes a user's next keystore. It takes effect once the counter in the
+// state file reaches the given replacement number.
+func (a *Accounts) writeNextKeystore(id identity.UserID, replacement uint32, sealed []byte) error {
+	return writeRedundant(a.nextKeystore(id, replacement), sealed)
 }
 
-// renewVault sets an unreadable vault aside, and keeps the user's keystore and recovery copy in
-// use. It erases their copies beside the old vault, which they cannot decrypt anyway.
+// renewVault sets an unreadable vault aside, and keeps the user's keystore and recovery copy
+// (the keys encrypted with the recovery phrase) in use. Setting aside leaves copies of those
+// two files beside the old vault. renewVault erases the copies, because no key can open that
+// vault any more.
 func (a *Accounts) renewVault(id identity.UserID) error {
 	sealed, err := a.readKeystore(id)
 	if err != nil {
 		return err
 	}
-	aside, err := a.state.countAside(id, func(aside uint32) error { return a.prepare(id, aside, sealed) })
+	replacement, err := a.state.countReplacement(id, func(replacement uint32) error { return a.writeNextKeystore(id, replacement, sealed) })
 	if err != nil {
 		return err
 	}
 	sheet := filepath.Join(a.folder(id), Recovery)
 	recovery, _, lookErr := keep.Look(sheet, nil)
-	if err := a.settle(id); err != nil {
+	if err := a.finishReplacement(id); err != nil {
 		return err
 	}
 	if lookErr == nil { // the recovery phrase stays valid
@@ -53,26 +57,27 @@ func (a *Accounts) renewVault(id identity.UserID) error {
 			return err
 		}
 	}
-	return a.folders.Bare(a.asideDir(id, aside))
+	return a.folders.Bare(a.asideDir(id, replacement))
 }
 
-// settle completes a committed key replacement: it moves the old keystore, recovery copy and
-// vault aside, and installs the new keystore. It is idempotent, so it can be repeated after a
-// crash.
-func (a *Accounts) settle(id identity.UserID) error {
-	aside := a.asideOf(id)
-	next := a.nextKeystore(id, aside)
-	if aside == 0 || !keep.Exists(next) {
+// finishReplacement completes a committed key replacement: it moves the old keystore, recovery
+// copy and vault aside, and installs the new keystore. It is idempotent, so it can be repeated
+// after a crash.
+func (a *Accounts) finishReplacement(id identity.UserID) error {
+	replacement := a.replacementCount(id)
+	next := a.nextKeystore(id, replacement)
+	if replacement == 0 || !keep.Exists(next) {
 		return nil
 	}
-	if err := a.setFilesAside(id, aside, next); err != nil {
+	if err := a.setFilesAside(id, replacement, next); err != nil {
 		return fmt.Errorf("home: set old keys aside: %w", err)
 	}
 	return nil
 }
 
-func (a *Accounts) setFilesAside(id identity.UserID, aside uint32, next string) error {
-	dir := a.asideDir(id, aside)
+// setFilesAside does the work of finishReplacement. next is the path of the new keystore.
+func (a *Accounts) setFilesAside(id identity.UserID, replacement uint32, next string) error {
+	dir := a.asideDir(id, replacement)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -94,7 +99,8 @@ func (a *Accounts) setFilesAside(id identity.UserID, aside uint32, next string) 
 	return errors.Join(keep.Erase(next, a.shelf), keep.SyncDir(a.folder(id)))
 }
 
-// moveOnce moves a directory, or a file and its redundant copy, unless to exists already.
+// moveOnce moves a directory, or a file and its redundant copy, unless the destination exists
+// already.
 func moveOnce(from, to string) error {
 	if _, err := os.Lstat(to); err == nil {
 		return nil
@@ -107,25 +113,26 @@ func moveOnce(from, to string) error {
 	return nil
 }
 
-// Outgrown implements chat.Outgrown. If the user's keys were replaced and the messages stored
-// under the old keys have yet to be set aside, it returns the replacement's number, and a
-// function that records that they have been. Otherwise it returns 0.
+// Outgrown implements chat.Outgrown. It reports whether the store still has to set aside the
+// messages that belong to a user's replaced keys. If so, it returns the replacement's number,
+// and a function to call once the messages have been moved. Otherwise it returns 0.
 func (a *Accounts) Outgrown(id identity.UserID) (uint32, func() error, error) {
-	aside := a.asideOf(id)
-	if aside == 0 {
+	replacement := a.replacementCount(id)
+	if replacement == 0 {
 		return 0, nil, nil
 	}
-	mark := filepath.Join(a.asideDir(id, aside), "moved")
+	mark := filepath.Join(a.asideDir(id, replacement), "moved")
 	switch _, err := os.Stat(mark); {
 	case err == nil:
 		return 0, nil, nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return 0, nil, fmt.Errorf("home: set old content aside: %w", err)
 	}
-	return aside, func() error { return writeError(mark, keep.Replace(mark, nil)) }, nil
+	return replacement, func() error { return writeError(mark, keep.Replace(mark, nil)) }, nil
 }
 
-// Aside returns the IDs under which the messages of replaced keys are stored.
+// Aside returns the substitute user IDs under which the store keeps messages that were set
+// aside, one ID for each replacement of a user's keys.
 func (a *Accounts) Aside() (out []identity.UserID) {
 	for _, u := range a.state.hostedUsers() {
 		for n := range u.Aside {

@@ -50,7 +50,8 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 		return d, fmt.Errorf("home: destroy: %w", err)
 	}
 	defer root.Close()
-	// Kill the update supervisor first, or it would restart a node that is on trial.
+	// Kill the update supervisor before the node. While an update is on trial, the supervisor
+	// would restart the node.
 	for _, held := range []struct {
 		name string
 		mode int
@@ -86,8 +87,8 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 }
 
 // ownNames lists the entries that a node creates in its data directory, without the suffixes of
-// redundant copies and temporary files. ownPrefixes matches those that restore and backup leave
-// behind.
+// redundant copies and temporary files. ownPrefixes lists the name prefixes of the entries that
+// restore and backup leave behind.
 var (
 	ownNames = []string{
 		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", "lockouts", guardLock, "outrider.toml", "outrider.sock",
@@ -122,16 +123,17 @@ func classifyEntries(root *os.Root, dir string, files []string) (own, others []s
 
 const lastExt = ".last" // suffix of a file that is about to be overwritten (keep.Supersede)
 
-// isBulkData reports whether name holds only ciphertext whose keys are stored elsewhere: the
-// store, a vault's pages, files in transit, and quarantined copies of these. Such data is
-// removed without being overwritten.
+// isBulkData reports whether the named entry holds only ciphertext whose keys are stored
+// elsewhere: the store, the pages of a vault (a user's message secrets), files in transit, and
+// quarantined copies of these. Such data is removed without being overwritten.
 func isBulkData(name string) bool {
 	base := filepath.Base(name)
 	return base == "db" || base == "spool" || base == "uploads" || base == "pages" || base == "pages.copy" || strings.Contains(base, "+db+") || strings.Contains(base, "+vault+pages")
 }
 
 // wipeOrder lists the file names to overwrite first, in case power fails meanwhile: the vaults'
-// anchors, which hold their keys, then the keystores, then the other keys.
+// anchor files, which hold the keys to the vaults' pages, then the users' keystores, then the
+// other keys.
 var wipeOrder = []string{"anchor", Keystore, "state", "keys", Recovery}
 
 type keyFile struct {
@@ -140,16 +142,16 @@ type keyFile struct {
 	size int64
 }
 
-// keyFiles lists the files below the entries own that may hold keys, in the order in which to
-// wipe them. That includes keys that were set aside, and files left by repair, restore and
-// backup. unread has the errors of entries that could not be read.
-func keyFiles(root *os.Root, own []string) (out []keyFile, unread []string) {
-	look := func(name string, e fs.DirEntry, err error) error {
+// keyFiles lists the files in and below ownEntries that may hold keys, in the order in which to
+// wipe them. That includes users' replaced keys, and files left by repair, restore and backup.
+// readErrors has the errors of entries that could not be read.
+func keyFiles(root *os.Root, ownEntries []string) (out []keyFile, readErrors []string) {
+	visit := func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil
 		case err != nil:
-			unread = append(unread, err.Error())
+			readErrors = append(readErrors, err.Error())
 			if e != nil && e.IsDir() {
 				return fs.SkipDir
 			}
@@ -169,11 +171,11 @@ func keyFiles(root *os.Root, own []string) (out []keyFile, unread []string) {
 		out = append(out, f)
 		return nil
 	}
-	for _, name := range own {
-		_ = fs.WalkDir(root.FS(), name, look) // look never stops the walk
+	for _, name := range ownEntries {
+		_ = fs.WalkDir(root.FS(), name, visit) // look never stops the walk
 	}
 	slices.SortStableFunc(out, func(a, b keyFile) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.size, b.size)) })
-	return out, unread
+	return out, readErrors
 }
 
 // concurrentWipes is how many files are overwritten and synced at once. A flash card syncs them
@@ -181,7 +183,7 @@ func keyFiles(root *os.Root, own []string) (out []keyFile, unread []string) {
 const concurrentWipes = 16
 
 // wipeAll overwrites and removes files, and returns the errors of those that failed.
-func wipeAll(root *os.Root, files []keyFile) (left []string) {
+func wipeAll(root *os.Root, files []keyFile) (failures []string) {
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	slots := make(chan struct{}, concurrentWipes)
@@ -192,12 +194,12 @@ func wipeAll(root *os.Root, files []keyFile) (left []string) {
 			if err := wipeIn(root, f.name); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				left = append(left, err.Error())
+				failures = append(failures, err.Error())
 			}
 		})
 	}
 	work.Wait()
-	return left
+	return failures
 }
 
 // wipeIn overwrites a file and removes it. It attempts the removal even if overwriting fails.
@@ -233,8 +235,9 @@ func zeroFile(f *os.File) error {
 
 // wipeOutside overwrites and removes the key files that are outside the data directory, but
 // only those with the same owner as the directory. Otherwise, anyone who can edit the settings
-// could make root destroy other accounts' files.
-func wipeOutside(dir string, files []string) (left []string) {
+// could make root destroy other accounts' files. It returns the errors of the files that it
+// could not wipe.
+func wipeOutside(dir string, files []string) (failures []string) {
 	owner, err := ownerOf(os.Stat(dir))
 	for _, name := range files {
 		if in, rerr := filepath.Rel(dir, name); rerr == nil && filepath.IsLocal(in) {
@@ -255,10 +258,10 @@ func wipeOutside(dir string, files []string) (left []string) {
 			ferr = errors.Join(ferr, f.Close())
 		}
 		if ferr != nil {
-			left = append(left, ferr.Error())
+			failures = append(failures, ferr.Error())
 		}
 	}
-	return left
+	return failures
 }
 
 func ownerOf(info fs.FileInfo, err error) (uint32, error) {
@@ -276,15 +279,15 @@ func ownerOf(info fs.FileInfo, err error) (uint32, error) {
 // failing disk takes longer, but writes nothing more.
 const killTimeout = 300 * time.Millisecond
 
-// guardLock is the directory that the supervisor of an update or a remote settings change locks
-// (package boot).
+// guardLock names a subdirectory of the data directory. The process that supervises an update
+// or a remote settings change (package boot) holds a lock on it.
 const guardLock = "fleet"
 
-// killLockHolders kills the processes that hold the lock file name, and process node if it is
-// not 0, and takes the lock. It uses SIGKILL because the node may hang, and because an orderly
-// shutdown would write its files again. No node can start while the returned file is open. The
-// file is nil if name does not exist.
-func killLockHolders(ctx context.Context, name string, mode, node int) (lock *os.File, killed []int, err error) {
+// killLockHolders kills the processes that hold a lock on the named file, and the process
+// nodePID unless that is 0. It then takes the lock itself. It uses SIGKILL because the node may
+// hang, and because an orderly shutdown would write the node's files again. No node can start
+// while the returned file is open. The returned file is nil if the lock file does not exist.
+func killLockHolders(ctx context.Context, name string, mode, nodePID int) (lock *os.File, killed []int, err error) {
 	lock, err = os.OpenFile(name, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
@@ -297,8 +300,8 @@ func killLockHolders(ctx context.Context, name string, mode, node int) (lock *os
 		return lock, nil, nil
 	}
 	pids := holders(lock)
-	if node > 1 && node != os.Getpid() && !slices.Contains(pids, node) {
-		pids = append(pids, node)
+	if nodePID > 1 && nodePID != os.Getpid() && !slices.Contains(pids, nodePID) {
+		pids = append(pids, nodePID)
 	}
 	for _, pid := range pids {
 		if kerr := unix.Kill(pid, unix.SIGKILL); kerr != nil && !errors.Is(kerr, unix.ESRCH) {
@@ -325,8 +328,9 @@ func holders(f *os.File) (pids []int) {
 	return holdersIn(string(raw), fmt.Sprintf("%02x:%02x:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev)), st.Ino))
 }
 
-// holdersIn returns the other processes that lock file, given the text of /proc/locks. Its
-// lines look like "1: FLOCK  ADVISORY  WRITE 4711 08:01:1234 0 EOF".
+// holdersIn returns the other processes that lock a file, given the text of /proc/locks and the
+// file's "major:minor:inode". The lines of that text look like "1: FLOCK  ADVISORY  WRITE 4711
+// 08:01:1234 0 EOF".
 func holdersIn(locks, file string) (pids []int) {
 	for line := range strings.Lines(locks) {
 		w := strings.Fields(line)

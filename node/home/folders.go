@@ -57,15 +57,15 @@ func newFolders(shelf *keep.Shelf) *folders {
 // rekey it.
 type OpenVault struct {
 	*vault.Vault
-	of  *folders
-	dir string
+	owner *folders
+	dir   string
 }
 
 // Close closes the vault and erases its keys from memory.
 func (v OpenVault) Close() error {
-	v.of.mu.Lock()
-	defer v.of.mu.Unlock()
-	delete(v.of.open, v.dir)
+	v.owner.mu.Lock()
+	defer v.owner.mu.Unlock()
+	delete(v.owner.open, v.dir)
 	return v.Vault.Close()
 }
 
@@ -97,8 +97,8 @@ func (u *folders) finishRekey(dir string, kek [32]byte) error {
 	return keep.Erase(filepath.Join(dir, former), nil)
 }
 
-// unlock opens or creates the vault. If it is still encrypted with a former key, unlock rekeys
-// it to kek. The caller holds mu.
+// unlock opens or creates the vault. If the vault is still encrypted with an earlier key,
+// unlock re-encrypts it with kek. The caller holds mu.
 func (u *folders) unlock(dir string, kek [32]byte) (*vault.Vault, error) {
 	o, at := vault.Options{Salvage: true, Shelf: u.shelf}, filepath.Join(dir, Vault)
 	v, err := o.Open(at, kek)
@@ -132,9 +132,10 @@ func (u *folders) unlock(dir string, kek [32]byte) (*vault.Vault, error) {
 // next login.
 var ErrLater = errors.New("home: the vault gets its new key at the next login")
 
-// Lock encrypts a user's keys with a new password, and the vault with a new key. Writing the
-// keystore commits the change, and a crash at any point loses neither keys nor secrets. Files
-// with the old keys are overwritten. keys come from the old keystore or recovery copy.
+// Lock changes a password: it encrypts a user's keys with the new password, and the vault with
+// a new key. Writing the keystore commits the change, and a crash at any point loses neither
+// keys nor secrets. Files with the old keys are overwritten. The caller has decrypted the given
+// keys from the old keystore or recovery copy.
 func (u *folders) Lock(ctx context.Context, dir string, user identity.UserID, keys chat.Keys, password []byte, cost kdf.Params) error {
 	next := keys
 	rand.Read(next.KEK[:])
@@ -145,40 +146,42 @@ func (u *folders) Lock(ctx context.Context, dir string, user identity.UserID, ke
 	return u.replace(dir, user, keys.KEK, next, sealed)
 }
 
-// replace changes the vault key from current to next.KEK, and installs sealed, the encrypted
-// form of next, as the keystore. The order makes it crash-safe. The file former is written
-// first, so that the new key always leads to the current one. The keystore follows, after which
-// only the new key can be obtained. The vault is rekeyed last.
-func (u *folders) replace(dir string, user identity.UserID, current [32]byte, next chat.Keys, sealed []byte) error {
-	if err := u.addFormer(dir, next.KEK, current); err != nil {
+// replace changes the vault key from currentKEK to nextKeys.KEK, and installs sealedKeys, the
+// encrypted form of nextKeys, as the keystore. The order of the steps makes it crash-safe. The
+// file "former" is written first, so that the current vault key can always be recovered with
+// the new one. The recovery copy and the keystore follow; from then on a login yields only the
+// new vault key. The vault is rekeyed last.
+func (u *folders) replace(dir string, user identity.UserID, currentKEK [32]byte, nextKeys chat.Keys, sealedKeys []byte) error {
+	if err := u.addFormer(dir, nextKeys.KEK, currentKEK); err != nil {
 		return fmt.Errorf("home: change password: %w", err)
 	}
-	if err := u.relockRecovery(dir, user, next); err != nil {
+	if err := u.relockRecovery(dir, user, nextKeys); err != nil {
 		return fmt.Errorf("home: change password: %w", err)
 	}
-	if err := u.Save(dir, Keystore, sealed); err != nil {
+	if err := u.Save(dir, Keystore, sealedKeys); err != nil {
 		return fmt.Errorf("home: change password: %w", err)
 	}
-	if err := u.rekey(dir, next.KEK); err != nil {
+	if err := u.rekey(dir, nextKeys.KEK); err != nil {
 		return fmt.Errorf("%w: %w", ErrLater, err)
 	}
 	return nil
 }
 
-// LockAside is Lock for keys that were set aside with their vault. It does nothing unless the
-// password old decrypts them. If their vault is unreadable, it erases them instead.
-func (u *folders) LockAside(ctx context.Context, dir string, user identity.UserID, old, password []byte, cost kdf.Params) error {
+// LockAside is like Lock, for a directory that holds a user's replaced keys together with their
+// vault. It does nothing unless oldPassword decrypts those keys. If their vault is unreadable,
+// it erases the keys instead.
+func (u *folders) LockAside(ctx context.Context, dir string, user identity.UserID, oldPassword, password []byte, cost kdf.Params) error {
 	if vault.Ruined(filepath.Join(dir, Vault), vault.Options{}) {
 		return u.Bare(dir)
 	}
 	sealed, err := u.Read(dir, Keystore, kdf.Check)
-	if len(old) == 0 || errors.Is(err, fs.ErrNotExist) || errors.Is(err, keep.ErrDamaged) {
+	if len(oldPassword) == 0 || errors.Is(err, fs.ErrNotExist) || errors.Is(err, keep.ErrDamaged) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("home: change password: %w", err)
 	}
-	keys, err := chat.OpenKeys(ctx, user, old, sealed)
+	keys, err := chat.OpenKeys(ctx, user, oldPassword, sealed)
 	if errors.Is(err, chat.ErrPassword) {
 		return nil
 	}
@@ -257,9 +260,9 @@ func (u *folders) rekey(dir string, kek [32]byte) error {
 	return v.Close()
 }
 
-// The file former is a list of fixed-size entries, each a vault key encrypted with its
-// successor. It has several if a change was interrupted and started again. An old key reveals
-// no later one.
+// The file "former" is a list of fixed-size entries, each a vault key encrypted with its
+// successor. It has several entries if a password change was interrupted and started again. An
+// old key reveals no later one.
 const (
 	entrySize  = 12 + 32 + 16 // nonce, key and authentication tag
 	maxEntries = 64
@@ -267,7 +270,7 @@ const (
 
 var formerAAD = append(identity.LabelKeystoreVault.Prefix(), "former key"...)
 
-// formerKey derives the key that encrypts the predecessor of the vault key next.
+// formerKey derives, from a vault key, the key that encrypts that vault key's predecessor.
 func formerKey(next [32]byte) [32]byte {
 	return identity.Derive(next, identity.LabelKeystoreVault, []byte("former key"))
 }
@@ -280,15 +283,16 @@ func (u *folders) readFormer(dir string) ([]byte, error) {
 	return raw, err
 }
 
-// addFormer appends the vault key current, encrypted with its successor next, to the file former.
-func (u *folders) addFormer(dir string, next, current [32]byte) error {
+// addFormer encrypts the vault key currentKEK with its successor nextKEK, and appends the
+// result to the file "former".
+func (u *folders) addFormer(dir string, nextKEK, currentKEK [32]byte) error {
 	raw, err := u.readFormer(dir)
-	if err != nil && !errors.Is(err, keep.ErrDamaged) { // corrupt entries are not needed: the vault is encrypted with current
+	if err != nil && !errors.Is(err, keep.ErrDamaged) { // corrupt entries are not needed: the vault is encrypted with currentKEK
 		return err
 	}
 	raw = raw[:len(raw)/entrySize*entrySize]
 	raw = raw[max(0, len(raw)-(maxEntries-1)*entrySize):]
-	return keep.Write(filepath.Join(dir, former), append(raw, identity.Seal(formerKey(next), current[:], formerAAD)...))
+	return keep.Write(filepath.Join(dir, former), append(raw, identity.Seal(formerKey(nextKEK), currentKEK[:], formerAAD)...))
 }
 
 // formerKeys returns the vault keys that preceded kek.

@@ -14,8 +14,9 @@ import (
 
 // An heir is a credential that unlocks a user's keys without the password, such as a TAK client
 // or a recovery sheet. It holds a random 32-byte secret that the node does not store. The
-// heir's key file (chat.WrapKeys) is written once, with the vault key of that time. Two
-// companion files let the heir survive a password change, which changes the vault key:
+// heir's key file (chat.WrapKeys) is written once, and includes the vault key of that time: the
+// key to the secrets that decrypt the user's messages. A password change changes the vault key.
+// Two companion files let the heir keep working after that:
 //
 //	FILE.heir  the HPKE public key derived from the secret
 //	FILE.next  later vault keys, each encrypted to that public key, newest last

@@ -5,12 +5,13 @@
 //
 // Invariants:
 //
-//   - A password change also changes the key of the user's vault. First the old key is stored
-//     encrypted with the new one, then the keystore is replaced, and then the vault is rekeyed.
-//     So after any crash, the valid password opens the vault. TAK clients get the new key
-//     encrypted for them. A login that began before the change must be repeated.
-//   - Replacing a user's keys after a forgotten password is committed by the state file. The
-//     old keystore and vault are set aside, still encrypted.
+//   - A password change also changes the key of the user's vault, which holds the secrets that
+//     decrypt the user's messages. First the old vault key is stored encrypted with the new one,
+//     then the keystore (the user's password-encrypted keys) is replaced, and then the vault is
+//     rekeyed. So after any crash, the valid password opens the vault. TAK clients get the new
+//     key encrypted for them. A login that began before the change must be repeated.
+//   - When a user's keys are replaced after a forgotten password, writing the state file commits
+//     the change. The old keystore and vault are moved to a subdirectory, still encrypted.
 //   - A recovery sheet is the seed of the user's key in 24 words, so it works on any node of
 //     the network.
 //   - A setup code is never stored here. It is valid until it is used, it expires or the node
@@ -66,7 +67,7 @@ var (
 type Home struct {
 	dir   string
 	open  *os.File // the directory itself
-	place string   // a path that resolves through open; see Place
+	place string   // a path that leads to the open directory even after it is renamed; see Place
 	lock  *os.File
 	key   identity.PrivateKey
 	shelf *keep.Shelf // the quarantine
@@ -81,7 +82,7 @@ type Home struct {
 	state state
 
 	// pendingNames holds the names of users added since the directory was opened, until the
-	// roster knows them (see FreeName). ops guards it.
+	// roster (the network's list of members) knows them; see FreeName. The mutex ops guards it.
 	pendingNames map[identity.UserID]string
 }
 
@@ -246,12 +247,12 @@ func (h *Home) load() error {
 	return nil
 }
 
-// changeLocked calls change and saves the state. If either fails it restores the previous
-// state, so that memory never differs from the file, for example on a full disk. The caller
-// holds mu.
-func (h *Home) changeLocked(change func() error) error {
+// changeLocked calls the function mutate, and then saves the state. If either step fails it
+// restores the previous state, so that memory never differs from the file, for example on a
+// full disk. The caller holds mu.
+func (h *Home) changeLocked(mutate func() error) error {
 	before := h.state.clone()
-	err := change()
+	err := mutate()
 	if err == nil {
 		err = h.save()
 	}
@@ -268,9 +269,9 @@ func (h *Home) change(f func() error) error {
 	return h.changeLocked(f)
 }
 
-// save replaces the state file atomically and durably. It refuses a state that could not be
-// decoded again, such as one with thousands of unpublished objects on a node that has never
-// run.
+// save replaces the state file atomically and durably. It refuses a state that is too large to
+// be decoded again. That can happen on a node that has never run, where thousands of objects
+// may be waiting for publication.
 func (h *Home) save() error {
 	raw, err := identity.Marshal(h.state)
 	if err != nil {

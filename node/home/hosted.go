@@ -12,8 +12,9 @@ import (
 	"outrider/offline/roster"
 )
 
-// DeviceLease is how long a device certificate is valid unless it is renewed with its user's
-// password or API token. It cuts off a lost device even where no revocation arrives.
+// DeviceLease is how long the certificate of a device (a user's key on one node) is valid,
+// unless it is renewed with the user's password or API token. This expiry cuts off a lost
+// device even where no revocation arrives.
 const DeviceLease = 90 * 24 * time.Hour
 
 // DeviceEnd returns the expiry of a device certificate issued at now. It is never later than
@@ -32,12 +33,13 @@ type NewUser struct {
 	Chain    identity.Chain // the user's certificate, followed by its issuers'
 	Name     string
 	Password []byte
-	Roster   *roster.Roster       // for checking that the name is free; nil skips the check
+	Roster   *roster.Roster       // the network's members, for checking that the name is free; nil skips the check
 	NamedBy  *identity.PrivateKey // signs the name; if nil, the user's new device does
 }
 
-// Host adds a certified user to this node: it creates a device key, stores the keystore, and
-// queues the certificates and the name for publication. The caller holds Act.
+// Host adds a certified user to this node: it creates a device key, stores the keystore (the
+// user's password-encrypted keys), and queues the certificates and the name for publication.
+// The caller holds the lock that Act takes.
 func (h *Home) Host(ctx context.Context, u NewUser) error {
 	if h.Hosts(u.ID) {
 		return fmt.Errorf("home: host user: %w", ErrExists)
@@ -55,13 +57,13 @@ func (h *Home) Host(ctx context.Context, u NewUser) error {
 	}
 	err = h.change(func() error { return errors.Join(h.addHosted(dev), h.publishName(by, u.ID, u.Name)) })
 	if err == nil {
-		h.nameGiven(u.ID, u.Name)
+		h.reserveName(u.ID, u.Name)
 	}
 	return err
 }
 
 // Invited queues for publication the certificate chain and name of a user whose join link was
-// created here. The caller holds Act.
+// created here. The caller holds the lock that Act takes.
 func (h *Home) Invited(by identity.PrivateKey, user identity.UserID, name string, chain identity.Chain) error {
 	return h.InvitedMany(by, []Invitee{{user, name, chain}})
 }
@@ -87,16 +89,16 @@ func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u 
 	return d, a.SaveKeystore(u.ID, sealed)
 }
 
-// certifyDevice creates a device whose certificate expires at end, and returns it with the
-// encrypted keystore.
-func certifyDevice(ctx context.Context, network identity.NetworkID, u NewUser, end time.Time) (d device, sealed []byte, err error) {
+// certifyDevice creates a device whose certificate has the given expiry, and returns it with
+// the encrypted keystore.
+func certifyDevice(ctx context.Context, network identity.NetworkID, u NewUser, expiry time.Time) (d device, sealed []byte, err error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
 		return d, nil, err
 	}
 	leaf := u.Chain.Leaf()
 	cert, err := identity.IssueDevice(network, u.Key, key, identity.Certificate{
-		Subject: u.ID[:], Generation: leaf.Generation, NotBefore: leaf.NotBefore, NotAfter: end,
+		Subject: u.ID[:], Generation: leaf.Generation, NotBefore: leaf.NotBefore, NotAfter: expiry,
 	})
 	if err != nil {
 		return d, nil, err
@@ -113,8 +115,9 @@ func (h *Home) addHosted(d device) error {
 	return h.publish(roster.Certificate(d.chain[1:]), roster.Certificate(d.chain))
 }
 
-// ReplaceKeys gives a hosted user new keys of a later generation, and sets the old keystore and
-// vault aside. The caller holds Act.
+// ReplaceKeys gives a hosted user new keys of a later generation. The old keystore and its
+// vault of message secrets are set aside, that is, moved to a numbered subdirectory. The caller
+// holds the lock that Act takes.
 func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
 	if err := h.Accounts.checkPassword(u.ID, u.Name, u.Password); err != nil {
 		return fmt.Errorf("home: replace keys: %w", err)
@@ -126,35 +129,37 @@ func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
 	if err != nil {
 		return err
 	}
-	aside := h.Accounts.asideOf(u.ID) + 1
-	if err := h.Accounts.prepare(u.ID, aside, sealed); err != nil {
+	replacement := h.Accounts.replacementCount(u.ID) + 1
+	if err := h.Accounts.writeNextKeystore(u.ID, replacement, sealed); err != nil {
 		return err
 	}
 	err = h.change(func() error {
 		at := h.hostedIndex(u.ID)
-		h.state.Users[at].Key, h.state.Users[at].Aside = u.Key.Public(), aside
+		h.state.Users[at].Key, h.state.Users[at].Aside = u.Key.Public(), replacement
 		return errors.Join(h.publish(roster.Certificate(u.Chain[1:]), roster.Certificate(u.Chain), roster.Certificate(dev.chain)), h.publishName(dev.key, u.ID, u.Name))
 	})
 	if err != nil {
 		return err
 	}
-	return h.Accounts.settle(u.ID)
+	return h.Accounts.finishReplacement(u.ID)
 }
 
-// countAside implements hostedState.
-func (h *Home) countAside(user identity.UserID, prepare func(aside uint32) error) (aside uint32, err error) {
+// countReplacement increments the number of times that a user's keys were replaced, and returns
+// the new count. Before it saves the count, it calls the function prepare with that count, to
+// write the new keystore.
+func (h *Home) countReplacement(user identity.UserID, prepare func(replacement uint32) error) (replacement uint32, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	at := h.hostedIndex(user)
 	if at < 0 {
 		return 0, chat.ErrNotFound
 	}
-	aside = h.state.Users[at].Aside + 1
-	if err := prepare(aside); err != nil {
+	replacement = h.state.Users[at].Aside + 1
+	if err := prepare(replacement); err != nil {
 		return 0, err
 	}
-	return aside, h.changeLocked(func() error {
-		h.state.Users[at].Aside = aside
+	return replacement, h.changeLocked(func() error {
+		h.state.Users[at].Aside = replacement
 		return nil
 	})
 }
@@ -164,7 +169,7 @@ func (h *Home) hostedIndex(user identity.UserID) int {
 	return slices.IndexFunc(h.state.Users, func(u hosted) bool { return u.ID == user })
 }
 
-// hostedUsers implements hostedState.
+// hostedUsers returns a copy of the state file's list of hosted users.
 func (h *Home) hostedUsers() []hosted {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -19,7 +19,7 @@ type Glance struct {
 	Damage   string    // why the state is unusable, or ""
 	Spoilt   string    // why the state file is corrupt while its redundant copy is usable, or ""
 	Network  bool      // the node belongs to a network
-	Enrolled bool      // the node has met its network
+	Enrolled bool      // the node has received its network's root record, which a joining node gets from its first neighbour
 	Seeds    []string  // peer addresses from the join link
 	Floor    time.Time // lower bound on the true time: an earlier clock is wrong
 
@@ -27,9 +27,9 @@ type Glance struct {
 	Damaged []Repair // files that are corrupt now; nil while a node runs
 }
 
-// Look inspects a data directory without changing it, even while a node runs there. others are
-// the redundant files that other packages keep in it.
-func Look(dir string, others Files) (g Glance) {
+// Look inspects a data directory without changing it, even while a node runs there. otherFiles
+// lists the files that other packages store there with a redundant copy; Look checks those too.
+func Look(dir string, otherFiles Files) (g Glance) {
 	path := filepath.Join(dir, "state")
 	raw, _, err := keep.Look(path, checkState)
 	switch {
@@ -47,7 +47,7 @@ func Look(dir string, others Files) (g Glance) {
 	}
 	g.Repairs = shelfOf(dir).Notes()
 	if !g.Absent && !g.Unread && !Locked(dir) {
-		g.Damaged = findDamage(dir, others)
+		g.Damaged = findDamage(dir, otherFiles)
 	}
 	return g
 }
@@ -66,7 +66,9 @@ func (g *Glance) read(raw []byte) {
 	}
 }
 
-// Spoilt returns why a file is corrupt if its redundant copy makes up for that, and otherwise "".
+// Spoilt returns the reason why a file is corrupt, provided that the content can be recovered
+// with the file's redundant copy. It returns "" for an intact file and for one that cannot be
+// recovered.
 func Spoilt(path string, check func([]byte) error) string {
 	if _, v, _ := keep.Look(path, check); v != keep.Damaged && v != keep.Merged {
 		return ""

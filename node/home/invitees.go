@@ -27,7 +27,7 @@ func (h *Home) InvitedMany(by identity.PrivateKey, all []Invitee) error {
 		return err
 	}
 	for _, u := range all {
-		h.nameGiven(u.User, u.Name)
+		h.reserveName(u.User, u.Name)
 	}
 	return nil
 }

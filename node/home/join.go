@@ -39,11 +39,12 @@ func (h *Home) Join(ctx context.Context, q JoinRequest, clock identity.Clock) (u
 	return identity.UserID(j.Delegate.Subject), j.User, nil
 }
 
-// redeem uses the link's delegate key to certify this node, if it has no network yet, and the
-// link's user, if there is one. mark is nil if a trusted clock checked the link's expiry.
-func (h *Home) redeem(ctx context.Context, j deeplink.Join, password []byte, mark *Unverified) error {
+// redeem certifies this node, if it has no network yet, and the link's user, if there is one.
+// It signs with the delegate key, which the link carries for that purpose. unverifiedJoin is
+// nil if a trusted clock checked the link's expiry.
+func (h *Home) redeem(ctx context.Context, j deeplink.Join, password []byte, unverifiedJoin *Unverified) error {
 	if j.Delegate.Roles&identity.RoleUser == 0 {
-		return h.change(func() error { return h.enterNetwork(j, mark) })
+		return h.change(func() error { return h.enterNetwork(j, unverifiedJoin) })
 	}
 	key, err := identity.NewPrivateKey()
 	if err != nil {
@@ -59,7 +60,7 @@ func (h *Home) redeem(ctx context.Context, j deeplink.Join, password []byte, mar
 		return err
 	}
 	return h.change(func() error {
-		if err := h.enterNetwork(j, mark); err != nil {
+		if err := h.enterNetwork(j, unverifiedJoin); err != nil {
 			return err
 		}
 		if err := h.addHosted(dev); err != nil || j.User == "" {
@@ -81,9 +82,9 @@ func (h *Home) CheckJoin(j deeplink.Join) error {
 }
 
 // enterNetwork makes this node a member, with a provisional certificate signed by the link's
-// delegate key. It leaves an existing membership unchanged, unless that is void. The caller
-// holds mu.
-func (h *Home) enterNetwork(j deeplink.Join, mark *Unverified) error {
+// delegate key. It leaves an existing membership unchanged, unless that membership is void
+// because its join link turned out to have expired. The caller holds mu.
+func (h *Home) enterNetwork(j deeplink.Join, unverifiedJoin *Unverified) error {
 	old := h.state.Network
 	if old != nil && !old.Void {
 		return nil
@@ -93,7 +94,7 @@ func (h *Home) enterNetwork(j deeplink.Join, mark *Unverified) error {
 		return err
 	}
 	h.state.Network = &Membership{
-		ID: j.Network, Name: j.Name, Secrets: []Secret{{Generation: j.Secret.Generation, Secret: j.Secret.Secret}}, Chain: chain.Marshal(), Seeds: j.Addrs, Unverified: mark,
+		ID: j.Network, Name: j.Name, Secrets: []Secret{{Generation: j.Secret.Generation, Secret: j.Secret.Secret}}, Chain: chain.Marshal(), Seeds: j.Addrs, Unverified: unverifiedJoin,
 	}
 	if old != nil {
 		h.state.Network.Root = old.Root

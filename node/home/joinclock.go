@@ -15,9 +15,10 @@ type Unverified struct {
 	From   int64 `cbor:"3,keyasint"` // when it was created, in Unix seconds by the admin's clock
 }
 
-// Accepted returns the record for a link, valid from from until expiry, that clock accepts now.
-// It returns nil if the clock is certainly right.
-func Accepted(clock identity.Clock, from, expiry time.Time) *Unverified {
+// Accepted returns the record to keep when a link is accepted now, by the given clock. The link
+// is valid from validFrom until expiry. Accepted returns nil if the clock is certainly right,
+// because the link then needs no second check.
+func Accepted(clock identity.Clock, validFrom, expiry time.Time) *Unverified {
 	certain := clock.Trusted()
 	if c, ok := clock.(interface{ Certain() bool }); ok {
 		certain = c.Certain()
@@ -25,19 +26,19 @@ func Accepted(clock identity.Clock, from, expiry time.Time) *Unverified {
 	if certain {
 		return nil
 	}
-	return &Unverified{Expiry: expiry.Unix(), At: clock.Now().Unix(), From: from.Unix()}
+	return &Unverified{Expiry: expiry.Unix(), At: clock.Now().Unix(), From: validFrom.Unix()}
 }
 
-// Late reports whether the link was used after it expired. now is the trusted time, ran is the
-// node's uptime, and stepped says whether the clock has been set since.
+// Late reports whether the link was used after it expired. Its arguments are the trusted
+// current time, the node's uptime, and whether the clock has been set since the link was used.
 //
-// The recorded time is believed if the clock was not set, and that time lies between the link's
-// creation and the node's start. Otherwise the latest possible time is assumed, the node's
-// start, so that a link is rejected unless it was provably valid.
-func (u Unverified) Late(now time.Time, ran time.Duration, stepped bool) bool {
+// The recorded time of use, u.At, is believed if the clock was not set, and u.At lies between
+// the link's creation and the node's start. Otherwise Late assumes the latest possible time of
+// use, which is the node's start. So a link is rejected unless it was provably valid.
+func (u Unverified) Late(now time.Time, uptime time.Duration, clockWasSet bool) bool {
 	at := time.Unix(u.At, 0)
-	if stepped || at.Before(time.Unix(u.From, 0)) || at.After(now.Add(-ran).Add(time.Minute)) {
-		at = now.Add(-ran)
+	if clockWasSet || at.Before(time.Unix(u.From, 0)) || at.After(now.Add(-uptime).Add(time.Minute)) {
+		at = now.Add(-uptime)
 	}
 	return at.After(time.Unix(u.Expiry, 0))
 }
@@ -48,7 +49,8 @@ func (h *Home) JoinVoid() bool {
 	return m != nil && m.Void
 }
 
-// SettleJoin records the result of checking an unverified join link again: void if it had expired.
+// SettleJoin records the result of checking an unverified join link again. The caller passes
+// true if the link had expired, which makes the membership void.
 func (h *Home) SettleJoin(void bool) error {
 	return h.change(func() error {
 		m := *h.state.Network

@@ -52,9 +52,10 @@ func (e *TakenName) Hint() string {
 // Is makes the error match ErrExists.
 func (e *TakenName) Is(err error) bool { return err == ErrExists }
 
-// FreeName returns a *TakenName if name belongs to a current, invited or revoked user,
-// including one added here whom the roster r does not know yet. A nil r accepts any name. The
-// caller holds Act, so that two actions cannot take the same name.
+// FreeName returns a *TakenName if the name belongs to a current, invited or revoked user. That
+// includes a user added here who is not yet in r, the roster of the network's members. A nil r
+// accepts any name. The caller holds the lock that Act takes, so that two actions cannot take
+// the same name.
 func (h *Home) FreeName(name string, r *roster.Roster) error {
 	if r == nil {
 		return nil
@@ -88,8 +89,9 @@ func (h *Home) FreeName(name string, r *roster.Roster) error {
 	return e
 }
 
-// nameGiven reserves a name until the roster knows its user. The caller holds Act.
-func (h *Home) nameGiven(id identity.UserID, name string) {
+// reserveName reserves a name until the roster knows its user. The caller holds the lock that
+// Act takes.
+func (h *Home) reserveName(id identity.UserID, name string) {
 	if h.pendingNames == nil {
 		h.pendingNames = map[identity.UserID]string{}
 	}

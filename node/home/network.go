@@ -74,8 +74,8 @@ func (h *Home) writeFloor(t time.Time) error {
 	})
 }
 
-// Clock returns the clock against which certificates are checked: now, with the stored floor as
-// its lower bound.
+// Clock returns the clock against which certificates are checked. It reads the time from the
+// given function, and uses the stored floor as its lower bound.
 func (h *Home) Clock(now func() time.Time) *roster.Clock {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -93,8 +93,9 @@ func (h *Home) Network() *Membership {
 	return &m
 }
 
-// SetRoot stores the root record received from a neighbour. Its hash is the network's ID, which
-// the join link fixed.
+// SetRoot stores the root record, which names the network's root key, as received from a
+// neighbour. The record's hash is the network's ID, so the ID in the join link determines which
+// record is the right one.
 func (h *Home) SetRoot(root *identity.RootRecord) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -104,7 +105,8 @@ func (h *Home) SetRoot(root *identity.RootRecord) error {
 	})
 }
 
-// Found makes this node the first member of a new network, and queues objects for publication.
+// Found founds a network: it makes this node the first member, and queues the given objects for
+// publication.
 func (h *Home) Found(m Membership, objects ...roster.Object) error {
 	return h.change(func() error {
 		h.state.Network = &m

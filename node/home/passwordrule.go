@@ -11,10 +11,12 @@ import (
 )
 
 // SetPasswordRule adds a check to every way of setting a user's password.
-func (a *Accounts) SetPasswordRule(rule func(identity.UserID, []byte) error) { a.rule.Store(&rule) }
+func (a *Accounts) SetPasswordRule(rule func(identity.UserID, []byte) error) {
+	a.passwordRule.Store(&rule)
+}
 
 func (a *Accounts) checkPassword(user identity.UserID, name string, password []byte) error {
-	if rule := a.rule.Load(); rule != nil {
+	if rule := a.passwordRule.Load(); rule != nil {
 		if err := (*rule)(user, password); err != nil {
 			return err
 		}
@@ -29,7 +31,7 @@ func (a *Accounts) EraseKeys(ctx context.Context, user identity.UserID) error {
 	if err != nil {
 		return err
 	}
-	for n := range a.asideOf(user) {
+	for n := range a.replacementCount(user) {
 		err = errors.Join(err, a.folders.Erase(a.asideDir(user, n+1), Keystore))
 	}
 	return errors.Join(err, a.SaveKeystore(user, empty))

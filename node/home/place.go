@@ -34,7 +34,8 @@ func (h *Home) Place(elem ...string) string {
 	return filepath.Join(append([]string{h.place}, elem...)...)
 }
 
-// Named replaces paths from Place in an error's text with the data directory's real name.
+// Named makes an error readable: it replaces the /proc paths that Place returns with the data
+// directory's real name in the error's text.
 func (h *Home) Named(err error) error {
 	if err == nil || h.place == h.dir || !strings.Contains(err.Error(), h.place+"/") {
 		return err

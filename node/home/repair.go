@@ -21,10 +21,11 @@ type Repair = keep.Note
 // data directory, to a function that validates the content, or to nil.
 type Files map[string]func([]byte) error
 
-// redundantFiles returns this package's redundant files in dir, together with others.
-func redundantFiles(dir string, others Files) Files {
+// redundantFiles returns this package's redundant files in dir, together with otherFiles, which
+// are those of other packages.
+func redundantFiles(dir string, otherFiles Files) Files {
 	files := Files{"state": checkState, filepath.Join("admin", "keys"): kdf.Check}
-	maps.Copy(files, others)
+	maps.Copy(files, otherFiles)
 	users, _ := filepath.Glob(filepath.Join(dir, "users", "*"))
 	for _, user := range users {
 		user = filepath.Join("users", filepath.Base(user))
@@ -35,9 +36,9 @@ func redundantFiles(dir string, others Files) Files {
 }
 
 // findDamage lists the corrupt files of a data directory that no node has open. It changes nothing.
-func findDamage(dir string, others Files) (found []Repair) {
+func findDamage(dir string, otherFiles Files) (found []Repair) {
 	report := func(file, done string, lost bool) { found = append(found, Repair{File: file, Done: done, Lost: lost}) }
-	for file, check := range redundantFiles(dir, others) {
+	for file, check := range redundantFiles(dir, otherFiles) {
 		switch _, v, err := keep.Look(filepath.Join(dir, file), check); {
 		case errors.Is(err, keep.ErrDamaged):
 			report(file, "is damaged, and so is its copy", true)
@@ -69,11 +70,11 @@ func ClearRepairs(dir string) (int, error) { return shelfOf(dir).Clear() }
 // Repair checks the redundant files and the store of a stopped node, and repairs what it can,
 // as the node does at start-up and at each login. It returns the damage that it found. The
 // store is opened with o.
-func (h *Home) Repair(others Files, o store.Options) ([]Repair, error) {
+func (h *Home) Repair(otherFiles Files, o store.Options) ([]Repair, error) {
 	var found []Repair
 	h.shelf.Tell(func(n Repair) { found = append(found, n) })
 	var err error
-	for file, check := range redundantFiles(h.dir, others) {
+	for file, check := range redundantFiles(h.dir, otherFiles) {
 		if _, _, rerr := keep.Read(h.Place(file), check, h.shelf); rerr != nil && !errors.Is(rerr, fs.ErrNotExist) {
 			err = errors.Join(err, fmt.Errorf("home: repair %s: %w", file, rerr))
 		}

@@ -9,8 +9,10 @@ import (
 	"outrider/offline/roster"
 )
 
-// maxGenerations is how many network secrets are kept. Old ones are needed to decrypt control
-// objects that were encrypted with them.
+// maxGenerations is how many network secrets are kept. The network secret is a key that all
+// nodes share; each rotation makes a new generation of it. Old generations are needed to
+// decrypt the control objects (certificates, revocations and the like) that were encrypted with
+// them.
 const maxGenerations = 16
 
 // A Signer is an unlocked admin key with its certificate.
@@ -27,11 +29,13 @@ func (s Secret) generation() roster.Generation {
 	return roster.Generation{Secret: s.plain(), Voucher: s.Voucher, Admin: s.Admin}
 }
 
-// revokesNobody reports whether s replaced the secrets older only because of their age. Its
-// voucher then names no revocation, or one that an older secret's voucher already covers.
-func (s Secret) revokesNobody(older []Secret) bool {
+// revokesNobody reports whether s replaced olderSecrets in a routine rotation, rather than
+// after a revocation. A secret's voucher is an admin's signature over it, and names the
+// revocation that the secret follows. After a routine rotation the voucher names no revocation,
+// or one that an older secret's voucher already covers.
+func (s Secret) revokesNobody(olderSecrets []Secret) bool {
 	v, err := identity.ParseVoucher(s.Voucher)
-	return err == nil && (v.After == 0 || slices.ContainsFunc(older, func(o Secret) bool {
+	return err == nil && (v.After == 0 || slices.ContainsFunc(olderSecrets, func(o Secret) bool {
 		before, err := identity.ParseVoucher(o.Voucher)
 		return err == nil && before.Signer == v.Signer && before.After >= v.After
 	}))
@@ -56,8 +60,8 @@ func (m *Membership) Generations() (out []roster.Generation) {
 	return out
 }
 
-// Live returns the network secrets that are valid at now: the newest, and those that were
-// replaced less than grace ago.
+// Live returns the network secrets that are valid at the given time: the newest, and those that
+// were replaced within the grace period.
 func (m *Membership) Live(now time.Time, grace time.Duration) (out []identity.NetworkSecret) {
 	for i, s := range m.Secrets {
 		if i == 0 || s.Retired == 0 || now.Before(time.Unix(s.Retired, 0).Add(grace)) {
@@ -67,11 +71,12 @@ func (m *Membership) Live(now time.Time, grace time.Duration) (out []identity.Ne
 	return out
 }
 
-// withGenerations merges news into have, and returns at most maxGenerations secrets, newest
-// first. It marks each newly replaced secret as retired at now, and never resets that time.
-func withGenerations(have []Secret, news []roster.Generation, now time.Time) []Secret {
-	out := slices.Clone(have)
-	for _, g := range news {
+// withGenerations merges the received secrets into the stored ones, and returns at most
+// maxGenerations secrets, newest first. It marks each newly replaced secret as retired at the
+// given time, and never resets that time.
+func withGenerations(stored []Secret, received []roster.Generation, now time.Time) []Secret {
+	out := slices.Clone(stored)
+	for _, g := range received {
 		s := Secret{Generation: g.Secret.Generation, Secret: g.Secret.Secret, Voucher: g.Voucher, Admin: g.Admin}
 		at := slices.IndexFunc(out, func(o Secret) bool { return o.plain() == g.Secret })
 		if at < 0 {
@@ -93,9 +98,9 @@ func withGenerations(have []Secret, news []roster.Generation, now time.Time) []S
 }
 
 // AddGenerations stores network secrets received from a neighbour.
-func (h *Home) AddGenerations(news []roster.Generation, now time.Time) error {
+func (h *Home) AddGenerations(received []roster.Generation, now time.Time) error {
 	return h.change(func() error {
-		h.state.Network.Secrets = withGenerations(h.state.Network.Secrets, news, now)
+		h.state.Network.Secrets = withGenerations(h.state.Network.Secrets, received, now)
 		return nil
 	})
 }
@@ -125,9 +130,9 @@ func (h *Home) StartGeneration(by Signer, revocation roster.Object, objects []ro
 	})
 }
 
-// PageSecret returns the network's ID and the secret from which the network CA of the web app
-// is derived: the first secret since the last revocation. A routine rotation must not
-// invalidate the CA that every phone has installed.
+// PageSecret returns the network's ID and the secret from which the web app's network-wide CA
+// is derived. That is the first secret since the last revocation rather than the newest,
+// because a routine rotation must not invalidate the CA that every phone has installed.
 func (h *Home) PageSecret() (id identity.NetworkID, secret identity.NetworkSecret, ok bool) {
 	m := h.Network()
 	if m == nil {

@@ -8,23 +8,23 @@ import (
 )
 
 // state is the content of the state file. The node's key and the network secrets are stored
-// unencrypted, because a relay must restart unattended after a power cut. They give access to
-// links, but cannot decrypt messages.
+// unencrypted, because a relay must restart unattended after a power cut. They let their holder
+// connect to other nodes, but cannot decrypt messages.
 type state struct {
 	Version  uint64            `cbor:"1,keyasint"`
 	NodeSeed [32]byte          `cbor:"2,keyasint"`
 	Network  *Membership       `cbor:"3,keyasint,omitempty"`
-	Publish  []Publication     `cbor:"4,keyasint,omitempty"`
+	Publish  []Publication     `cbor:"4,keyasint,omitempty"` // control objects that are waiting to be handed to the mesh
 	Users    []hosted          `cbor:"5,keyasint,omitempty"`
 	Clock    clockState        `cbor:"6,keyasint"`
-	Blocked  []identity.NodeID `cbor:"7,keyasint,omitempty"`
+	Blocked  []identity.NodeID `cbor:"7,keyasint,omitempty"` // the nodes that the operator has blocked
 }
 
 // Membership is what the node knows of its network.
 type Membership struct {
 	ID      identity.NetworkID `cbor:"1,keyasint"`
 	Name    string             `cbor:"2,keyasint"`
-	Root    []byte             `cbor:"3,keyasint,omitempty"` // the root record; absent until a neighbour has sent it
+	Root    []byte             `cbor:"3,keyasint,omitempty"` // the record that names the network's root key; absent until a neighbour has sent it
 	Secrets []Secret           `cbor:"4,keyasint"`           // newest first
 	Chain   []byte             `cbor:"5,keyasint"`           // this node's certificate chain
 	Seeds   []string           `cbor:"6,keyasint,omitempty"` // addresses from the join link
@@ -35,7 +35,8 @@ type Membership struct {
 }
 
 // Secret is the stored form of a network secret, the shared key that protects discovery and
-// control objects. identity.NetworkSecret has no encoding of its own.
+// control objects (signed certificates, revocations and the like). identity.NetworkSecret has
+// no encoding of its own.
 type Secret struct {
 	Generation uint32   `cbor:"1,keyasint"`
 	Secret     [32]byte `cbor:"2,keyasint"`
@@ -56,7 +57,8 @@ type Publication struct {
 type hosted struct {
 	ID  identity.UserID    `cbor:"1,keyasint"`
 	Key identity.PublicKey `cbor:"2,keyasint,omitempty"` // the user's public key
-	// Aside counts how often the keys were replaced here (ReplaceKeys).
+	// Aside counts how often the user's keys were replaced on this node (see ReplaceKeys). The
+	// Nth replacement moves the old keys to the subdirectory aside-N.
 	Aside uint32 `cbor:"3,keyasint,omitempty"`
 }
 

@@ -143,9 +143,9 @@ func client(hosts []string) *http.Client {
 	}
 }
 
-// judge returns a test for the addresses to which host:port may resolve, or nil if the host is not
-// allowed. A name that an admin has listed may be on a private network. A loopback address is
-// allowed only if it is listed itself.
+// judge returns a test for the IP addresses to which a host:port may resolve, or nil if the
+// host is not allowed. A host name that an admin has listed may resolve to a private network. A
+// loopback address is allowed only if that address itself is listed.
 func judge(hosts []string, to string) func(netip.Addr) bool {
 	host, port, _ := net.SplitHostPort(strings.ToLower(to)) // the transport passes a valid host:port
 	web := port == "80" || port == "443"

@@ -44,8 +44,8 @@ func pick(metadata map[string]string) Preview {
 	}
 }
 
-// line reduces untrusted text to one short line. It is sent in the writer's name, so it must not
-// mention anybody.
+// line reduces untrusted text to one short line. The line is sent as part of the user's own
+// message, so it must not contain an @-mention.
 func line(words string, most int) string {
 	words = strings.Map(func(r rune) rune {
 		switch {

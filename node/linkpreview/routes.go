@@ -9,8 +9,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Routes returns the routes for link previews. hosts returns a user's value of the policy
-// option link-previews, which is empty if previews are off.
+// Routes returns the routes for link previews. The given function returns a user's value of the
+// policy option link-previews, which is empty if previews are off.
 func Routes(hosts func(identity.UserID) string) (t httpd.Table) {
 	const hint = "an admin can allow them: outrider policy set GROUP --links on --link-previews HOST"
 	maker := New()

@@ -21,8 +21,9 @@ import (
 	"outrider/node/position"
 )
 
-// liveTick is the longest time between two checks of the live shares, for those that had no
-// position to send. A share that is due sooner is sent on time.
+// liveTick is the longest time between two checks of the live shares, the users' standing
+// orders to send their position to a conversation. A share that had no position to send is
+// retried after this time. A share that is due sooner is sent on time.
 const liveTick = chat.MinLiveEvery / 2
 
 // Deps holds what Shares needs from the node.
@@ -46,7 +47,7 @@ type Shares struct {
 	receiver *position.Source
 	wake     chan struct{} // capacity 1; signals a new share or position
 
-	emergencies sync.Map // by user: the id of the emergency that follows them
+	emergencies sync.Map // by user: the ID of that user's emergency alert, whose position is kept up to date
 
 	mu     sync.Mutex
 	sent   map[chat.MessageID]time.Time     // when each share's last position was sent, monotonic
@@ -273,7 +274,8 @@ func (w *Shares) LiveShares(ctx context.Context, user identity.UserID) ([]chat.L
 	return s.LiveShares(ctx)
 }
 
-// StopLive ends the share with a conversation, or all shares if to is zero, and returns their number.
+// StopLive ends the user's share with the given conversation, or all of the user's shares if
+// the conversation is zero. It returns the number of shares ended.
 func (w *Shares) StopLive(ctx context.Context, user identity.UserID, to identity.Conversation) (int, error) {
 	s, err := w.session(user)
 	if err != nil {

@@ -16,8 +16,10 @@ import (
 	"outrider/node/position"
 )
 
-// Position gives the routes access to the node's own position and the users' live shares.
+// Position gives the routes access to the node's own position and to the users' live shares. A
+// live share sends a user's position to a conversation repeatedly, for a set time.
 type Position interface {
+	// Own returns the state of the node's GPS receiver, and its latest fix.
 	Own() OwnPosition
 	// Here returns the position as it would be sent now, or false without a fresh fix.
 	Here() (chat.Location, bool)
@@ -25,7 +27,8 @@ type Position interface {
 	// Moved records the position of a user's device, for shares that use it as their source.
 	Moved(user identity.UserID, f position.Fix) error
 	LiveShares(ctx context.Context, user identity.UserID) ([]chat.LiveShare, error)
-	// StopLive ends the share with a conversation, or all shares if to is zero.
+	// StopLive ends the share with the given conversation, or all shares if the conversation is
+	// zero. It returns the number of shares ended.
 	StopLive(ctx context.Context, user identity.UserID, to identity.Conversation) (int, error)
 }
 
@@ -37,11 +40,11 @@ type OwnPosition struct {
 	At    time.Time // by the node's clock
 }
 
-// placeRoutes serves the position routes. The node's own position and live shares need own to be
-// non-nil.
+// placeRoutes serves the position routes. If its Position is nil, the routes for the node's own
+// position and for live shares are left out.
 type placeRoutes struct{ own Position }
 
-// Routes returns the routes for positions. own may be nil.
+// Routes returns the routes for positions. The argument may be nil.
 func Routes(own Position) (t httpd.Table) {
 	p := placeRoutes{own}
 	t.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location).Describe(httpd.Doc{
@@ -100,8 +103,8 @@ func Routes(own Position) (t httpd.Table) {
 	return t
 }
 
-// known rounds v to tenths. It returns nil for NaN and infinity, which JSON cannot represent.
-func known(v float64) *float64 {
+// roundedOrNil rounds v to tenths. It returns nil for NaN and infinity, which JSON cannot represent.
+func roundedOrNil(v float64) *float64 {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return nil
 	}
@@ -125,7 +128,7 @@ func (p placeRoutes) position(w http.ResponseWriter, _ *httpd.Request) error {
 	if f := own.Fix; f != nil {
 		out.Fix = &wire.Fix{
 			Lat: f.Lat, Lon: f.Lon, MGRS: gridOf(f.Lat, f.Lon), Time: wire.At(own.At), AgeS: int64(max(0, own.Age) / time.Second),
-			AccuracyM: known(f.AccuracyM), AltitudeM: known(f.AltitudeM), CourseDeg: known(f.CourseDeg), SpeedMS: known(f.SpeedMS),
+			AccuracyM: roundedOrNil(f.AccuracyM), AltitudeM: roundedOrNil(f.AltitudeM), CourseDeg: roundedOrNil(f.CourseDeg), SpeedMS: roundedOrNil(f.SpeedMS),
 		}
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)

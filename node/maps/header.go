@@ -16,7 +16,7 @@ import (
 const (
 	magic      = "PMTiles"
 	headerSize = 127
-	rootWithin = 16 << 10 // a reader gets header and root directory with one request
+	rootWithin = 16 << 10 // bytes within which the root directory ends, so that one request gets it with the header
 
 	packedNone = 1
 	packedGzip = 2

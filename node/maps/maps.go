@@ -73,8 +73,11 @@ const piece = 8 << 20 // bytes that are written between two syncs
 // In returns the folder at dir, which is made with the first map.
 func In(dir string) *Folder { return Within(dir, KeptFree-space.Reserve) }
 
-// Within is like In, under the disk budget of a node that keeps floor bytes free.
-func Within(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, floor)} }
+// Within is like In, but leaves the free disk space that a node needs whose store keeps
+// floorBytes free.
+func Within(dir string, floorBytes int64) *Folder {
+	return &Folder{dir: dir, disk: space.On(dir, floorBytes)}
+}
 
 // Named reports whether a map may have this name.
 func Named(name string) bool {
@@ -177,8 +180,9 @@ func (f *Folder) Open(name string) (*os.File, Map, error) {
 	return file, m, nil
 }
 
-// Add stores a map under a new name. An imported map gets the extension of its stored format. size
-// is -1 if it is unknown. As far as possible, a map is refused before its content is read.
+// Add stores a map under a new name, and records the user who added it. A map that is converted
+// from another format gets the extension of its stored format. The size is -1 if it is unknown.
+// As far as possible, a map is refused before its content is read.
 func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 	if !f.adding.TryLock() {
 		return Map{}, ErrBusy
@@ -225,9 +229,9 @@ func (f *Folder) Takes(name string, size int64) error {
 	return f.prepare(name, size, 0)
 }
 
-// prepare checks the name and the limits for a map of which have bytes are stored already, and
-// deletes leftover files.
-func (f *Folder) prepare(name string, size, have int64) error {
+// prepare checks the name and the limits for a map of the given size, of which storedBytes have
+// been received already. It also deletes leftover files.
+func (f *Folder) prepare(name string, size, storedBytes int64) error {
 	if !Named(name) || !Named(storedName(name)) {
 		return ErrName
 	}
@@ -256,7 +260,7 @@ func (f *Folder) prepare(name string, size, have int64) error {
 	if importedAs(name) != "" {
 		size *= 2 // the original stays until it is converted
 	}
-	return f.roomFor(max(size-have, 0))
+	return f.roomFor(max(size-storedBytes, 0))
 }
 
 func (f *Folder) roomFor(n int64) error {
@@ -268,10 +272,11 @@ func (f *Folder) roomFor(n int64) error {
 	return nil
 }
 
-// receive appends r to a file that has size bytes. It syncs and checks the disk budget after each
-// piece, because messages also fill the disk meanwhile, and their writes must not wait behind
-// gigabytes. It calls durable with the size after each sync.
-func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(int64) error) (int64, error) {
+// receive appends r to a file that already has the given size. After each piece of 8 MiB it
+// syncs, so that the node's message writes do not wait behind gigabytes of map data. It then
+// calls onSynced with the new size, and checks the disk budget again, because messages also
+// fill the disk meanwhile.
+func (f *Folder) receive(file *os.File, r io.Reader, size int64, onSynced func(int64) error) (int64, error) {
 	for {
 		n, ended := io.CopyN(io.NewOffsetWriter(file, size), r, piece)
 		size += n
@@ -280,7 +285,7 @@ func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(in
 		}
 		err := file.Sync()
 		if err == nil {
-			err = durable(size)
+			err = onSynced(size)
 		}
 		if err == nil && ended != io.EOF {
 			err = ended
@@ -318,12 +323,12 @@ func (f *Folder) publish(from, name, by string) error {
 	return keep.Rename(f.path(from), f.path(name))
 }
 
-// Remove deletes a map. by must be the user who added it, or "" for the operator.
-func (f *Folder) Remove(name, by string) error {
+// Remove deletes a map. The requester must be the user who added it, or "" for the operator.
+func (f *Folder) Remove(name, requester string) error {
 	if _, err := os.Lstat(f.path(name)); !Named(name) || err != nil {
 		return ErrNotFound
 	}
-	if by != "" && by != f.by(name) {
+	if requester != "" && requester != f.by(name) {
 		return ErrNotYours
 	}
 	_ = os.Remove(f.byPath(name)) // a map that was copied here has none

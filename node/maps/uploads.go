@@ -16,16 +16,17 @@ const UploadLife = 24 * time.Hour
 
 // An Upload is a map that may arrive over several connections. Each sender has at most one at a time.
 type Upload struct {
-	Name, By   string
+	Name, By   string // the map's name, and its sender
 	Key        string // the sender's identifier for this exact file
-	Size, Have int64
+	Size, Have int64  // the map's total size, and the bytes received so far
 }
 
-// A part is an unfinished upload in the folder. All its fields are encoded in the file's name, so
-// one rename commits more bytes, and bytes that a power cut has torn are never counted.
+// A part is an unfinished upload in the folder. All its fields are encoded in the file's name,
+// including the number of bytes that are safely stored. So one rename commits more bytes, and
+// bytes that a power cut left half-written are never counted.
 type part struct {
-	by, key    string // digests
-	size, have int64
+	by, key    string // digests of Upload.By and Upload.Key
+	size, have int64  // the total size, and the bytes that are safely stored
 	name       string
 }
 
@@ -70,9 +71,9 @@ func (f *Folder) Begun(by string) (Upload, bool) {
 	return Upload{Name: p.name, By: by, Size: p.size, Have: p.have}, ok
 }
 
-// GiveUp deletes a sender's upload. If it is still being written, that fails.
+// GiveUp deletes a sender's upload. If the upload is still being written, that write fails.
 func (f *Folder) GiveUp(by string) {
-	for range 2 { // it may be renamed in between
+	for range 2 { // try twice, since a concurrent write may rename the file between listing and removal
 		if p, ok := f.uploads()[digest(by)]; ok {
 			_ = os.Remove(f.path(p.file())) // on failure, it expires after UploadLife
 		}
@@ -96,7 +97,8 @@ func (f *Folder) find(u Upload) (part, error) {
 	return p, err
 }
 
-// Has is like Takes for an upload, and returns the offset at which it resumes.
+// Has returns the offset at which an upload resumes. Like Takes, it returns an error if the map
+// would be refused.
 func (f *Folder) Has(u Upload) (int64, error) {
 	if !f.adding.TryLock() {
 		return 0, ErrBusy
@@ -106,8 +108,8 @@ func (f *Folder) Has(u Upload) (int64, error) {
 	return p.have, err
 }
 
-// GoOn is like Add for the bytes of an upload from offset Have. If r ends early, the received bytes
-// are kept.
+// GoOn continues an upload with the bytes in r, which start at offset u.Have, and adds the map
+// once it is complete. If r ends early, the received bytes are kept.
 func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
 	if !f.adding.TryLock() {
 		return Map{}, ErrBusy

@@ -33,8 +33,8 @@ func (o *addresses) networks(index int) []netip.Prefix {
 	return o.nets[index]
 }
 
-// has reports whether an address is this machine's. The responder also receives the packets from
-// its own other interfaces.
+// has reports whether an address is this machine's. That matters because the responder also
+// receives the packets that it sent on the machine's other interfaces.
 func (o *addresses) has(a netip.Addr) bool {
 	if o.all == nil {
 		list, _ := net.InterfaceAddrs() // on error, the next call tries again

@@ -25,8 +25,8 @@ type query struct {
 	denial  bool         // the querier also has our NSEC record
 }
 
-// parseQuery extracts the questions about name. ok is false if there are none. Malformed data after
-// them is ignored.
+// parseQuery extracts the questions about the given name. ok is false if there are none.
+// Malformed data after them is ignored.
 func parseQuery(packet []byte, name string, legacy bool) (q query, ok bool) {
 	var p dnsmessage.Parser
 	head, err := p.Start(packet)
@@ -92,8 +92,8 @@ func (q *query) readKnownAnswers(p *dnsmessage.Parser, name string) {
 	}
 }
 
-// answer returns the response to a query. It is nil if the packet is not a query about name, or the
-// querier knows the answer.
+// answer returns the response to a query, given our name and addresses. It is nil if the packet
+// is not a query about that name, or the querier knows the answer.
 func answer(packet []byte, name string, has []netip.Addr, legacy bool) (out []byte, unicast bool) {
 	q, ok := parseQuery(packet, name, legacy)
 	if !ok || len(has) == 0 {

@@ -41,11 +41,11 @@ type claim struct {
 	base string // without .local
 	n    int    // 1 is the base itself, then base-2 and so on
 
-	ours   bool      // probed, and nobody objected
-	known  bool      // announced; stays set while the name is probed again
-	sent   int       // probes sent, or announcements once the name is ours
-	at     time.Time // of the next action; zero for none
-	ties   int
+	ours   bool        // probed, and nobody objected
+	known  bool        // announced; stays set while the name is probed again
+	sent   int         // probes sent, or announcements once the name is ours
+	at     time.Time   // time of the next action; zero for none
+	ties   int         // tie-breaks lost for the current name
 	lost   []time.Time // conflicts of the last conflictsTime
 	silent bool        // all names are taken
 }
@@ -135,8 +135,9 @@ func (c *claim) due(now time.Time) action {
 	}
 }
 
-// conflict records that another machine has the name. A name that was ours is probed again, so that
-// two machines that meet resolve it by the same rules. Otherwise the claim moves to the next name.
+// conflict records that another machine has the name. If the name was already ours, it is
+// probed again; the other machine does the same, and the tie-break between the probes decides.
+// Otherwise the claim moves to the next name.
 func (c *claim) conflict(now time.Time) {
 	switch {
 	case c.silent || c.sent == 0 && !c.ours: // not probed yet: the first probe will be answered

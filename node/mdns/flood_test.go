@@ -21,7 +21,7 @@ func TestAFloodIsReadAtAPace(t *testing.T) {
 				}
 				return size, 1, &net.UDPAddr{}, nil
 			}}
-			_ = w.listenTo(ctx, make(chan heard, 20*want))
+			_ = w.listenTo(ctx, make(chan receivedPacket, 20*want))
 			if read < 10*want || read > 11*want {
 				t.Errorf("%d packets of %d bytes in 10 s", read, size)
 			}

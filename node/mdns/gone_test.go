@@ -43,7 +43,7 @@ func TestN04OwnWordsWithAGoneAddressAreNoConflict(t *testing.T) {
 		t.Fatal(err)
 	}
 	from := netip.MustParseAddr(nodeAddr)
-	echo := heard{announcement(name, []netip.Addr{from, netip.MustParseAddr(secondAddr)}), r.wires[0], v0.Index, netip.AddrPortFrom(from, port)}
+	echo := receivedPacket{announcement(name, []netip.Addr{from, netip.MustParseAddr(secondAddr)}), r.wires[0], v0.Index, netip.AddrPortFrom(from, port)}
 	run(t, "ip address del "+secondAddr+"/24 dev v0")
 	if r.hear(echo, now); len(r.claim.lost) > 0 {
 		t.Fatal("a conflict before the look")

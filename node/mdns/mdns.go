@@ -22,12 +22,12 @@
 //   - Probes ask for a multicast response. Of several responders on one machine, only one would
 //     receive a unicast response.
 //   - Anybody on the LAN can take the name away. The web app's certificate prevents impersonation.
-//     After 15 conflicts it tries only once in 5 s. If name-2 to name-20 are taken too, it is
-//     silent for ten minutes.
+//     After 15 conflicts the responder tries only once in 5 s. If name-2 to name-20 are taken too,
+//     it is silent for ten minutes.
 //   - An address family that the name lacks is denied (NSEC), or Macs would wait five seconds.
 //     Link-local IPv6 addresses are not published, because browsers cannot use them.
-//   - It is on only in the profile lan, and only if the web app is served beyond loopback: it is
-//     noise on a radio, and reveals that a node is there.
+//   - The responder is on only in the profile lan, and only if the web app is served beyond
+//     loopback, because mDNS is noise on a radio, and reveals that a node is there.
 //
 // mdns.go has the main loop, claim.go resolves name conflicts, answer.go answers queries,
 // message.go reads and writes the other packets, wire.go has the sockets, addresses.go caches this
@@ -82,13 +82,13 @@ type Responder struct {
 	Log *slog.Logger
 
 	claim   *claim
-	told    string
-	wires   []*wire
+	told    string  // the name that was last passed to Has
+	wires   []*wire // the sockets, one for each IP version
 	links   watcher
 	places  map[int]place            // by index of the interface
 	own     addresses                // cached since the last scan
 	left    map[netip.Addr]time.Time // addresses that were ours, and when they were removed
-	answers []time.Time              // of the last second
+	answers []time.Time              // when the answers of the last second were sent
 }
 
 // Run answers queries until ctx ends. An error means that the port cannot be opened or read.
@@ -108,7 +108,7 @@ func (r *Responder) Run(ctx context.Context) error {
 		return fmt.Errorf("mdns: listen on %d/udp: %w", port, errors.Join(errs...))
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	in := make(chan heard, maxHeard)
+	in := make(chan receivedPacket, maxHeard)
 	for _, w := range r.wires {
 		g.Go(func() error {
 			if err := w.listenTo(ctx, in); err != nil && ctx.Err() == nil {
@@ -138,7 +138,7 @@ func (r *Responder) Run(ctx context.Context) error {
 }
 
 // serve claims the name and answers queries until ctx ends.
-func (r *Responder) serve(ctx context.Context, in <-chan heard) {
+func (r *Responder) serve(ctx context.Context, in <-chan receivedPacket) {
 	r.claim = newClaim(r.Name, time.Now())
 	look := time.NewTicker(rejoin)
 	defer look.Stop()
@@ -272,7 +272,7 @@ func (r *Responder) act(now time.Time) {
 
 // hear handles a packet: a response from a machine that has the name, a probe from one that wants
 // it, or a query.
-func (r *Responder) hear(h heard, now time.Time) {
+func (r *Responder) hear(h receivedPacket, now time.Time) {
 	name, nets := r.claim.name(), r.own.networks(h.index)
 	if name == "" || !near(nets, h.from.Addr().WithZone("")) {
 		return

@@ -72,8 +72,9 @@ func recordsOf(packet []byte, name string) (out []record, response bool) {
 	}
 }
 
-// later reports whether our records come later than theirs in the order that
-// decides a tie (RFC 6762, section 8.2.1), and whether they differ.
+// later reports whether our records sort after the other machine's in the order that decides a
+// tie between simultaneous probes (RFC 6762, section 8.2.1), in which case we win. It also
+// reports whether the records differ at all.
 func later(ours, theirs []record) (won, differ bool) {
 	order := func(a, b record) int {
 		if a.typ != b.typ {
@@ -101,8 +102,9 @@ func recordsFor(has []netip.Addr) (out []record) {
 	return out
 }
 
-// probeFor returns a probe for a name, with the records that would be ours. It does not ask for a
-// unicast response, although it may: only one of the programs that share the port would receive it.
+// probeFor returns a probe for a name, with the records that would be ours. It does not ask for
+// a unicast response, although the RFC allows that, because only one of the programs that share
+// the port would receive such a response.
 func probeFor(name string, has []netip.Addr) []byte {
 	n, err := dnsmessage.NewName(name + ".")
 	if err != nil {

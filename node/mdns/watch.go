@@ -35,7 +35,7 @@ func (w *watcher) subscribe() error {
 	return nil
 }
 
-// run signals changed after each change, until ctx ends.
+// run signals w.changed after each change, until ctx ends.
 func (w *watcher) run(ctx context.Context) error {
 	defer w.socket.Close()
 	defer context.AfterFunc(ctx, func() { w.socket.Close() })()

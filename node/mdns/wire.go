@@ -23,13 +23,13 @@ type wire struct {
 	group netip.Addr
 	read  func(b []byte) (n, index int, from net.Addr, err error)
 	write func(b []byte, index int, to net.Addr) error
-	enter func(ifi *net.Interface) error
+	enter func(ifi *net.Interface) error // joins the multicast group on an interface
 
 	joined map[int]bool // interfaces, by index
 }
 
-// A heard is a received packet, with the socket and interface on which to answer.
-type heard struct {
+// A receivedPacket is a packet with the socket and interface on which to answer it.
+type receivedPacket struct {
 	packet []byte
 	wire   *wire
 	index  int // of the interface
@@ -124,8 +124,8 @@ func multicastInterfaces() []net.Interface {
 	return slices.DeleteFunc(ifis, func(i net.Interface) bool { return i.Flags&need != need || i.Flags&net.FlagLoopback != 0 })
 }
 
-// join joins the multicast group on the interfaces where it has not yet, and reports whether there
-// was one. A failed join is retried on the next call.
+// join joins the multicast group on those of the interfaces where it has not joined yet, and
+// reports whether it joined on any. A failed join is retried on the next call.
 func (w *wire) join(ifis []net.Interface) (fresh bool) {
 	up := map[int]bool{}
 	for _, ifi := range ifis {
@@ -148,7 +148,7 @@ func (w *wire) join(ifis []net.Interface) (fresh bool) {
 
 // listenTo passes on received packets until the socket is closed. It reads at most readPerSecond
 // bytes a second, and the kernel drops the rest.
-func (w *wire) listenTo(ctx context.Context, to chan<- heard) error {
+func (w *wire) listenTo(ctx context.Context, to chan<- receivedPacket) error {
 	buf, pace := make([]byte, maxQuestion), rate.NewLimiter(readPerSecond, readPerSecond/10)
 	for {
 		n, index, src, err := w.read(buf)
@@ -164,7 +164,7 @@ func (w *wire) listenTo(ctx context.Context, to chan<- heard) error {
 		}
 		ap := from.AddrPort()
 		select {
-		case to <- heard{append([]byte(nil), buf[:n]...), w, index, netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())}:
+		case to <- receivedPacket{append([]byte(nil), buf[:n]...), w, index, netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())}:
 		case <-ctx.Done():
 			return nil
 		}

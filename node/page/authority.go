@@ -23,8 +23,8 @@ const (
 	second             // the next one
 )
 
-// quietHours is how many hours a node runs without any device that needs the network CA before it
-// stops using that CA.
+// quietHours is how many hours a node must run, without any device needing the network CA,
+// before it stops using that CA. The network CA is the one that all nodes of a network share.
 const quietHours = 30 * 24
 
 // authorities holds the CAs that certify the web app: this node's own, and the network CA that all
@@ -33,15 +33,16 @@ type authorities struct {
 	d     Deps
 	names func() pageca.Names
 
-	mu     sync.Mutex
-	rec    record
-	own    *pageca.Keeper
-	shared *pageca.Keeper
-	of     uint32 // the network secret's generation for shared
-	needed bool   // a device has needed the network CA in the current hour
+	mu               sync.Mutex
+	rec              record         // the persistent state: the key of the node's own CA, and the use of the network CA
+	own              *pageca.Keeper // issues certificates from the node's own CA; nil until first used
+	shared           *pageca.Keeper // issues certificates from the network CA; nil until first used
+	sharedGeneration uint32         // the generation of the network secret from which that CA was derived
+	needed           bool           // a device has needed the network CA in the current hour
 }
 
-// load reads the record. A node without one predates per-node CAs, so its devices trust the network CA.
+// load reads a.rec from its file. A node without that file predates per-node CAs, so its
+// devices trust the network CA.
 func (a *authorities) load() {
 	path := filepath.Join(a.d.Folder, FileName)
 	raw, _, err := keep.Read(path, Check, a.d.Shelf)
@@ -80,9 +81,10 @@ func (a *authorities) save(r record) error {
 	return nil
 }
 
-// sharing reports whether the web app is served under the network CA. A revoked member knows the
-// keys of earlier generations, so a CA that is only kept for existing devices ends with its
-// generation.
+// sharing reports whether the web app is served with a certificate from the network CA. That CA
+// is derived from the network secret, which gets a new generation at each revocation. The
+// revoked member still knows the old CA's key. So if the network CA is kept only for the
+// devices that already trust it, its use ends when the generation changes.
 func (a *authorities) sharing() bool {
 	_, secret, ok := a.d.Network()
 	return ok && (a.rec.Shared == sharedAsked || a.rec.Shared == sharedKept && a.rec.Generation == secret.Generation)
@@ -96,8 +98,8 @@ func (a *authorities) sharedPort() port {
 	return second
 }
 
-// at returns the keeper of the CA that certifies a port.
-func (a *authorities) at(p port) (*pageca.Keeper, error) {
+// keeperFor returns the keeper that issues the certificates for a port.
+func (a *authorities) keeperFor(p port) (*pageca.Keeper, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.sharing() && p == a.sharedPort() {
@@ -125,7 +127,7 @@ func (a *authorities) sharedKeeper() (*pageca.Keeper, error) {
 	if !ok {
 		return nil, errNoNetwork
 	}
-	if a.shared == nil || a.of != secret.Generation {
+	if a.shared == nil || a.sharedGeneration != secret.Generation {
 		ca, err := pageca.New(secret.PageCASeed(), fmt.Sprintf("%s-%d", id.Short(), secret.Generation))
 		if err != nil {
 			return nil, fmt.Errorf("page: %w", err)
@@ -134,7 +136,7 @@ func (a *authorities) sharedKeeper() (*pageca.Keeper, error) {
 		if err != nil {
 			return nil, fmt.Errorf("page: %w", err)
 		}
-		a.shared, a.of = k, secret.Generation
+		a.shared, a.sharedGeneration = k, secret.Generation
 	}
 	return a.shared, nil
 }
@@ -160,9 +162,9 @@ func (a *authorities) scope() (s pageca.Scope) {
 	return s
 }
 
-// need is called for a logged-in user's request on port p. It reports whether the device appears to
-// trust only the network CA, and if so records that this CA is still needed.
-func (a *authorities) need(p port) bool {
+// noteRequest is called for a logged-in user's request on port p. It reports whether the device
+// appears to trust only the network CA, and if so records that this CA is still needed.
+func (a *authorities) noteRequest(p port) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.rec.Shared != sharedKept || p != a.sharedPort() || !a.sharing() {
@@ -172,9 +174,9 @@ func (a *authorities) need(p port) bool {
 	return true
 }
 
-// hour counts one hour of running, and stops using the network CA once no device has needed it for
-// quietHours.
-func (a *authorities) hour() {
+// countHour counts one hour of running, and stops using the network CA once no device has
+// needed it for quietHours.
+func (a *authorities) countHour() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r, needed := a.rec, a.needed
@@ -210,17 +212,18 @@ func (a *authorities) share(on bool) error {
 	return a.save(r)
 }
 
-// usesSecondPort reports whether the second port is in use. Once it has served this node's own CA it stays
-// open, because devices have that address.
+// usesSecondPort reports whether the second port is in use. Once that port has been served with
+// this node's own CA it stays open, because devices have that address.
 func (a *authorities) usesSecondPort() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.rec.Before || a.rec.Shared == sharedAsked
 }
 
-// state returns both CAs' keepers and the port of the node's own. shared is nil if the network CA
-// is not in use, and kept is true if it is in use only for existing devices.
-func (a *authorities) state() (own, shared *pageca.Keeper, ownPort port, kept bool, err error) {
+// state returns the keepers of both CAs, and the port that uses the node's own CA. The keeper
+// of the network CA is nil if that CA is not in use. keptForDevices is true if the network CA
+// is in use only for devices that already trust it.
+func (a *authorities) state() (own, shared *pageca.Keeper, ownPort port, keptForDevices bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if own, err = a.ownKeeper(); err != nil || !a.sharing() {

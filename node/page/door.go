@@ -19,19 +19,19 @@ import (
 // A timedListener is a listener that opens and closes while the node runs. There are two: the plain HTTP one
 // that hands out the CA certificate, and the web app's second port.
 type timedListener struct {
-	what   string // for the log
-	move   string // the setting to change if another program has the port
-	serve  http.Handler
-	tls    *tls.Config  // nil for plain HTTP
-	plain  http.Handler // answers plain HTTP where tls is set
-	log    *slog.Logger
-	guests *listen.Guests // limits the clients, across reopenings
-	wake   chan struct{}  // capacity 1; signals that it was opened, closed or extended
+	description string // describes the listener in logs and errors
+	portSetting string // the setting to change if another program has the port
+	serve       http.Handler
+	tls         *tls.Config  // nil for plain HTTP
+	plain       http.Handler // answers plain HTTP where tls is set
+	log         *slog.Logger
+	guests      *listen.Guests // limits the clients, across reopenings
+	wake        chan struct{}  // capacity 1; signals that it was opened, closed or extended
 
 	mu        sync.Mutex
-	listeners []net.Listener // open; nil when shut
-	fresh     []net.Listener // not served yet
-	end       time.Time
+	listeners []net.Listener // the open sockets; nil while closed
+	unserved  []net.Listener // the sockets that run has not begun to serve yet
+	end       time.Time      // when the sockets are to be closed
 }
 
 // openAt starts listening, or continues to, until the given time.
@@ -50,14 +50,14 @@ func (d *timedListener) openAt(at []netip.AddrPort, until time.Time) error {
 			for _, l := range all {
 				l.Close()
 			}
-			return fmt.Errorf("node: %s: %w", d.what, &refusal{fmt.Sprintf("listen on %s: %v", a, err), "stop the other program, or change " + d.move})
+			return fmt.Errorf("node: %s: %w", d.description, &refusal{fmt.Sprintf("listen on %s: %v", a, err), "stop the other program, or change " + d.portSetting})
 		}
 		all = append(all, l)
 	}
 	d.listeners = all
-	d.fresh = all
+	d.unserved = all
 	d.end = until
-	d.log.Info(d.what, "until", until.Format(time.RFC3339))
+	d.log.Info(d.description, "until", until.Format(time.RFC3339))
 	return nil
 }
 
@@ -82,7 +82,7 @@ func (d *timedListener) close() {
 		l.Close()
 	}
 	d.listeners = nil
-	d.fresh = nil
+	d.unserved = nil
 	d.end = time.Time{}
 }
 
@@ -108,7 +108,7 @@ func (d *timedListener) port() int {
 	return d.listeners[0].Addr().(*net.TCPAddr).Port
 }
 
-// run serves whenever the listeners are open, until ctx ends.
+// run serves HTTP whenever the listeners are open, until ctx ends.
 func (d *timedListener) run(ctx context.Context) {
 	defer d.shut()
 	timer := time.NewTimer(time.Hour)
@@ -153,8 +153,8 @@ func (d *timedListener) run(ctx context.Context) {
 func (d *timedListener) next() ([]net.Listener, time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	fresh, left := d.fresh, time.Until(d.end)
-	d.fresh = nil
+	fresh, left := d.unserved, time.Until(d.end)
+	d.unserved = nil
 	if left <= 0 {
 		d.close()
 		return nil, 0
@@ -171,7 +171,7 @@ func (d *timedListener) start(ctx context.Context, all []net.Listener, served *s
 	}
 	served.Go(func() {
 		if err := l.Serve(ctx, d.serve); err != nil && ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
-			d.log.Warn("a listener of the web app stopped unexpectedly", "door", d.what, "err", err)
+			d.log.Warn("a listener of the web app stopped unexpectedly", "door", d.description, "err", err)
 		}
 	})
 	return stop

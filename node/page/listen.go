@@ -9,9 +9,9 @@ import (
 	"outrider/node/api/listen"
 )
 
-// Listen opens the listeners in the settings: plain HTTP on loopback, and only TLS elsewhere. hosts
-// are the addresses that browsers may request. On error it also returns the listeners opened so
-// far.
+// Listen opens the listeners in the settings: plain HTTP on loopback, and only TLS elsewhere.
+// It also returns their IP addresses, which browsers may name as the host of a request. On
+// error it returns the listeners opened so far.
 func (p *Page) Listen() (open []listen.Page, hosts []string, err error) {
 	for _, at := range p.cfg.Page.Listeners() {
 		l, err := egress.Listen(context.Background(), net.ListenConfig{}, at.Addr.String())

@@ -12,8 +12,9 @@ import (
 	"outrider/node/pageca"
 )
 
-// names returns the names and addresses for the web app's certificate, including addresses that
-// only others know (mesh.advertise).
+// names returns the names and addresses for the web app's certificate. They include the
+// addresses in the setting mesh.advertise, at which others reach this machine although no local
+// interface may have them.
 func (p *Page) names() pageca.Names {
 	n := pageca.Names{Hosts: slices.Clone(p.cfg.Page.AllowedHosts)}
 	if name := p.localName(); name != "" {
@@ -36,8 +37,9 @@ func HostOf(s string) string {
 	return s
 }
 
-// localName returns the web app's name on the LAN: the configured one, or the next that no other
-// machine has, or "" if all are taken.
+// localName returns the web app's mDNS name on the LAN. That is the configured or default name
+// or, if another machine has it, the first free alternative. It is "" if all alternatives are
+// taken.
 func (p *Page) localName() string {
 	if name := p.local.Load(); name != nil {
 		return *name
@@ -80,8 +82,7 @@ func interfaceIPs() []net.IP {
 	return out
 }
 
-// addrs are the addresses of this machine where the page is served with TLS,
-// IPv4 first.
+// addrs returns the addresses of this machine at which the web app is served with TLS, IPv4 first.
 func (p *Page) addrs() (out []netip.Addr) {
 	for _, l := range p.cfg.Page.Listeners() {
 		switch {
@@ -135,7 +136,7 @@ func (p *Page) LocalURLs() (out []string) {
 
 // install serves the CA certificate and the instructions for installing it.
 func (p *Page) install(w http.ResponseWriter, r *http.Request) {
-	own, shared, at, kept, err := p.who.state()
+	own, shared, at, kept, err := p.cas.state()
 	if err != nil {
 		http.Error(w, "the certificate cannot be made now", http.StatusInternalServerError)
 		return
@@ -143,7 +144,7 @@ func (p *Page) install(w http.ResponseWriter, r *http.Request) {
 	h := pageca.Handout{CA: own.CA(), Pages: func() []string { return reachedFirst(p.urls(at), r) }}
 	switch {
 	case shared == nil:
-	case kept: // devices that have it should remove it
+	case kept: // the network CA is being phased out, so devices that have it should remove it
 		h.Replaced = shared.CA().Name()
 	default:
 		h.Shared, h.SharedPages = shared.CA(), func() []string { return p.urls(second - at) }

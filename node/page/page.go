@@ -35,15 +35,16 @@ type Deps struct {
 	Folder string      // the node's data directory
 	Shelf  *keep.Shelf // where copies of damaged files go
 	Key    identity.PrivateKey
-	// Network returns the network's id and the secret from which its CA is derived. ok is false
-	// until the node has joined a network.
+	// Network returns the network's ID and the secret from which the network-wide CA is
+	// derived. ok is false until the node has joined a network.
 	Network  func() (id identity.NetworkID, secret identity.NetworkSecret, ok bool)
 	Settings config.Config
 	Now      func() time.Time
 	Log      *slog.Logger // nil for none
 
-	// Handler answers on the second port. Guests limits the clients there, and CAGuests
-	// those that fetch the CA certificate.
+	// Handler answers on the second port, which follows the port of page.listen and lets the
+	// web app be served under two CAs at once. Guests limits the clients of that port. CAGuests
+	// limits the clients that fetch the CA certificate.
 	Handler          http.Handler
 	Guests, CAGuests *listen.Guests
 }
@@ -56,10 +57,10 @@ type Page struct {
 	d     Deps
 	cfg   config.Config
 	local atomic.Pointer[string] // our name on the LAN, or ""; nil until mDNS has decided
-	who   authorities
+	cas   authorities
 
-	handout *timedListener
-	beside  *timedListener // the second port of the web app
+	handout    *timedListener // hands out the CA certificate over plain HTTP
+	secondPort *timedListener // the second port of the web app
 }
 
 // New returns a Page. It loads the key of the node's CA, and creates one if there is none.
@@ -68,35 +69,36 @@ func New(d Deps) *Page {
 		d.Log = slog.New(slog.DiscardHandler)
 	}
 	p := &Page{d: d, cfg: d.Settings}
-	p.who = authorities{d: d, names: p.names}
-	p.who.load()
-	p.handout = &timedListener{what: "serving the web app's CA certificate over plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
-	p.beside = &timedListener{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), plain: http.HandlerFunc(p.ServePlain), log: d.Log, wake: make(chan struct{}, 1)}
+	p.cas = authorities{d: d, names: p.names}
+	p.cas.load()
+	p.handout = &timedListener{description: "serving the web app's CA certificate over plain HTTP", portSetting: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
+	p.secondPort = &timedListener{description: "the web app also listens on a second port", portSetting: "the port in page.listen, which is one less", tls: p.TLS(second), plain: http.HandlerFunc(p.ServePlain), log: d.Log, wake: make(chan struct{}, 1)}
 	if d.Handler != nil {
 		p.Serve(d.Handler, d.Guests, d.CAGuests)
 	}
 	return p
 }
 
-// Serve sets the handler for the second port, and the client limits for that port and for the CA
-// hand-out. Call it before Run.
+// Serve sets the handler for the second port, and the client limits for that port and for the
+// listener that hands out the CA certificate. Call it before Run.
 func (p *Page) Serve(h http.Handler, page, handout *listen.Guests) {
-	p.beside.serve = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.ServeHTTP(w, r.WithContext(withBeside(r.Context())))
+	p.secondPort.serve = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.ServeHTTP(w, r.WithContext(withSecondPort(r.Context())))
 	})
-	p.beside.guests, p.handout.guests = page, handout
+	p.secondPort.guests, p.handout.guests = page, handout
 }
 
-type besideKey struct{}
+// secondPortKey is the context key that marks a request as received on the second port.
+type secondPortKey struct{}
 
-func withBeside(ctx context.Context) context.Context {
-	return context.WithValue(ctx, besideKey{}, true)
+func withSecondPort(ctx context.Context) context.Context {
+	return context.WithValue(ctx, secondPortKey{}, true)
 }
 
 // TLS returns a port's TLS configuration. The certificate is chosen at each handshake.
 func (p *Page) TLS(at port) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		k, err := p.who.at(at)
+		k, err := p.cas.keeperFor(at)
 		if err != nil {
 			return nil, err
 		}
@@ -111,10 +113,10 @@ func (p *Page) OldDevice(r *http.Request) bool {
 		return false
 	}
 	at := first
-	if r.Context().Value(besideKey{}) != nil {
+	if r.Context().Value(secondPortKey{}) != nil {
 		at = second
 	}
-	return p.who.need(at)
+	return p.cas.noteRequest(at)
 }
 
 // InstallPath is the path at which the web app serves the instructions for installing the certificate.
@@ -138,7 +140,7 @@ func (p *Page) WithInstall(page http.Handler) http.Handler {
 
 // Page describes the web app's addresses and CAs for the operator.
 func (p *Page) Page(context.Context) (PageInfo, error) {
-	own, shared, at, kept, err := p.who.state()
+	own, shared, at, kept, err := p.cas.state()
 	if err != nil {
 		return PageInfo{}, fmt.Errorf("%w: %w", apierr.ErrNoNetwork, err)
 	}
@@ -183,11 +185,11 @@ func (p *Page) UseNetworkCA(_ context.Context, on bool) error {
 			return err
 		}
 	}
-	if err := p.who.share(on); err != nil {
+	if err := p.cas.share(on); err != nil {
 		return err
 	}
-	if !p.who.usesSecondPort() {
-		p.beside.shut()
+	if !p.cas.usesSecondPort() {
+		p.secondPort.shut()
 	}
 	return nil
 }
@@ -197,17 +199,18 @@ func (p *Page) openSecondPort() error {
 	if len(at) == 0 {
 		return errLoopbackOnly
 	}
-	return p.beside.openAt(at, time.Now().Add(always))
+	return p.secondPort.openAt(at, time.Now().Add(indefinitely))
 }
 
-// always is the duration for a listener that stays open.
-const always = 100 * 365 * 24 * time.Hour
+// indefinitely is the duration for a listener that stays open.
+const indefinitely = 100 * 365 * 24 * time.Hour
 
-// tlsAddrs returns the addresses at which the web app is served with TLS, with each port mapped by port.
-func (p *Page) tlsAddrs(port func(uint16) uint16) (out []netip.AddrPort) {
+// tlsAddrs returns the addresses at which the web app is served with TLS, after applying
+// mapPort to each port number.
+func (p *Page) tlsAddrs(mapPort func(uint16) uint16) (out []netip.AddrPort) {
 	for _, l := range p.cfg.Page.Listeners() {
 		if l.TLS {
-			out = append(out, netip.AddrPortFrom(l.Addr.Addr(), port(l.Addr.Port())))
+			out = append(out, netip.AddrPortFrom(l.Addr.Addr(), mapPort(l.Addr.Port())))
 		}
 	}
 	return out
@@ -217,11 +220,11 @@ func (p *Page) tlsAddrs(port func(uint16) uint16) (out []netip.AddrPort) {
 // of them.
 func (p *Page) Run(ctx context.Context) error {
 	if p.cfg.Page.CA {
-		if err := p.OpenCA(ctx, always); err != nil {
+		if err := p.OpenCA(ctx, indefinitely); err != nil {
 			return fmt.Errorf("node: page.ca: %w", err)
 		}
 	}
-	if p.who.usesSecondPort() && len(p.tlsAddrs(p.cfg.NextPort)) > 0 {
+	if p.cas.usesSecondPort() && len(p.tlsAddrs(p.cfg.NextPort)) > 0 {
 		if err := p.openSecondPort(); err != nil {
 			p.d.Log.Warn("devices with this node's own certificate cannot open the web app yet", "err", err)
 		}
@@ -236,13 +239,13 @@ func (p *Page) Run(ctx context.Context) error {
 		})
 	}
 	wait.Go(func() { p.handout.run(ctx) })
-	wait.Go(func() { p.beside.run(ctx) })
+	wait.Go(func() { p.secondPort.run(ctx) })
 	hour := time.NewTicker(time.Hour)
 	defer hour.Stop()
 	for {
 		select {
 		case <-hour.C:
-			p.who.hour()
+			p.cas.countHour()
 		case <-ctx.Done():
 			wait.Wait()
 			return nil

@@ -80,7 +80,7 @@ func (n *node) fromBefore() *pageca.CA {
 // own is the authority that the node hands out.
 func own(t *testing.T, p *Page) *pageca.CA {
 	t.Helper()
-	k, _, _, _, err := p.who.state()
+	k, _, _, _, err := p.cas.state()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestP02OnlyThisNodeIsItsPage(t *testing.T) {
 func request(beside bool) *http.Request {
 	r := httptest.NewRequest("GET", "https://192.168.7.1:7443/v1/status", nil)
 	if beside {
-		r = r.WithContext(withBeside(r.Context()))
+		r = r.WithContext(withSecondPort(r.Context()))
 	}
 	return r
 }
@@ -167,19 +167,19 @@ func TestP02DevicesFromBefore(t *testing.T) {
 		}
 	}
 	works("after the upgrade", true) // one was there, which counts
-	p.who.rec.Quiet = quietHours - 1
-	p.who.hour()
+	p.cas.rec.Quiet = quietHours - 1
+	p.cas.countHour()
 	works("a month later", true)
-	p.who.hour()
-	if p.who.hour(); p.who.rec.Quiet != 1 {
-		t.Errorf("an hour without any counts as %d", p.who.rec.Quiet)
+	p.cas.countHour()
+	if p.cas.countHour(); p.cas.rec.Quiet != 1 {
+		t.Errorf("an hour without any counts as %d", p.cas.rec.Quiet)
 	}
 	p = n.page(outside)
-	if p.who.rec.Quiet != 1 {
+	if p.cas.rec.Quiet != 1 {
 		t.Error("a restart forgets the hours")
 	}
-	p.who.rec.Quiet = quietHours - 1
-	p.who.hour()
+	p.cas.rec.Quiet = quietHours - 1
+	p.cas.countHour()
 	works("when none has come for a month", false)
 	p = n.page(outside)
 	works("after the next start", false)
@@ -189,7 +189,7 @@ func TestP02DevicesFromBefore(t *testing.T) {
 func TestP02TheCommandEndsAndBringsBack(t *testing.T) {
 	n := newNode(t).before()
 	p := n.page(outside)
-	t.Cleanup(func() { p.beside.shut() })
+	t.Cleanup(func() { p.secondPort.shut() })
 	for _, on := range []bool{false, true} {
 		if err := p.UseNetworkCA(t.Context(), on); err != nil {
 			t.Fatal(err)
@@ -201,7 +201,7 @@ func TestP02TheCommandEndsAndBringsBack(t *testing.T) {
 		}
 	}
 	for range quietHours {
-		p.who.hour()
+		p.cas.countHour()
 	}
 	if !trusted(t, p, first, n.fromBefore()) || p.OldDevice(request(false)) {
 		t.Error("what an admin asked for ends by itself, or is complained about")
@@ -215,10 +215,10 @@ func TestP02NetworkCAWhereAskedFor(t *testing.T) {
 	if err := p.UseNetworkCA(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
-	if ca := own(t, p); !trusted(t, p, first, ca) || !trusted(t, p, second, n.fromBefore()) || trusted(t, p, first, n.fromBefore()) || !p.beside.open() {
+	if ca := own(t, p); !trusted(t, p, first, ca) || !trusted(t, p, second, n.fromBefore()) || trusted(t, p, first, n.fromBefore()) || !p.secondPort.open() {
 		t.Error("the wrong authority answers")
 	}
-	if err := p.UseNetworkCA(t.Context(), false); err != nil || p.beside.open() {
+	if err := p.UseNetworkCA(t.Context(), false); err != nil || p.secondPort.open() {
 		t.Errorf("the second port is still open (%v)", err)
 	}
 }

@@ -19,21 +19,23 @@ const FileName = "page-ca"
 
 const fileMagic = "outrider page-ca 1\n"
 
-// The values of record.Shared: whether and why a node uses the network CA.
+// The values of record.Shared: whether and why a node uses the network CA, which all nodes of a
+// network share.
 const (
 	sharedOff   uint8 = iota
-	sharedKept        // until no device needs it
+	sharedKept        // kept for devices that already trust it, until none needs it
 	sharedAsked       // an admin wants it
 )
 
 // A record is the content of FileName, as a CBOR map. Unknown keys are skipped.
 type record struct {
 	Seed []byte `cbor:"1,keyasint"` // 32 bytes, for this node's CA
-	// Before is set if devices trusted the network CA first. While that CA is in use it then has
-	// the main port, and this node's CA has the next one.
+	// Before is set if devices trusted the network CA before this node had its own CA. In that
+	// case the network CA has the main port for as long as it is in use, and this node's CA has
+	// the next port.
 	Before     bool   `cbor:"2,keyasint,omitempty"`
-	Shared     uint8  `cbor:"3,keyasint,omitempty"`
-	Generation uint32 `cbor:"4,keyasint,omitempty"` // of the network's secret, with sharedKept
+	Shared     uint8  `cbor:"3,keyasint,omitempty"` // sharedOff, sharedKept or sharedAsked
+	Generation uint32 `cbor:"4,keyasint,omitempty"` // with sharedKept: the generation of the network secret from which the kept CA is derived
 	Quiet      uint32 `cbor:"5,keyasint,omitempty"` // hours of running in which no device needed the network CA
 }
 
@@ -79,8 +81,8 @@ func Check(raw []byte) error {
 	return nil
 }
 
-// Found creates a node's own CA in a data directory whose web app no device knows yet. An existing
-// CA is kept.
+// Found creates a node's own CA in a data directory whose web app no device has opened yet. It
+// does nothing if the directory has a CA already.
 func Found(folder string, node identity.PrivateKey) error {
 	path := filepath.Join(folder, FileName)
 	if keep.Exists(path) {

@@ -31,17 +31,17 @@ type Authority struct {
 // web app to a device that trusts it.
 type NetworkCA struct {
 	Authority
-	URLs []string // where the web app is served under it
+	URLs []string // the web app's URLs whose certificates this CA signs
 	Ends bool     // its use ends automatically once no device needs it
 }
 
 // PageInfo describes the web app's addresses and the CAs that certify it.
 type PageInfo struct {
-	URLs      []string  // of the web app, best first
-	Name      string    // on the LAN; empty if it is not announced
-	CA        Authority // this node's own
-	CAURLs    []string  // of the hand-out; empty while it is closed
-	CAUntil   time.Time
+	URLs      []string   // the web app's URLs, best first
+	Name      string     // the web app's mDNS name; empty if it is not announced
+	CA        Authority  // this node's own CA
+	CAURLs    []string   // where the CA certificate is handed out over plain HTTP; empty while it is not
+	CAUntil   time.Time  // when that hand-out ends
 	Uncovered []string   // the node's addresses that the CA cannot certify
 	NetworkCA *NetworkCA // nil unless the network CA is in use
 

@@ -21,7 +21,8 @@ var installFS embed.FS
 
 var installPage = template.Must(template.ParseFS(installFS, "install/page.html"))
 
-// style is the hand-out page's only style sheet. Its hash is in the Content-Security-Policy.
+// style is the only style sheet of the hand-out page, which offers the CA certificate to
+// devices. The sheet's hash is in the Content-Security-Policy.
 var style = func() string {
 	b, err := installFS.ReadFile("install/style.css")
 	if err != nil {
@@ -46,23 +47,24 @@ const (
 	sharedPath = "/network"
 )
 
-// Handout returns the handler that is served over plain HTTP while a phone is being set up. It does
-// only three things: it serves the CA certificate, explains how to install it, and shows the
-// fingerprint that the console also shows. It refuses every other request, and reads no request
-// body. pages returns the web app's HTTPS URLs, for the next step.
+// Handout returns the handler that is served over plain HTTP while a phone is being set up. It
+// does only three things: it serves the CA certificate, explains how to install it, and shows
+// the fingerprint that the command line also shows. It refuses every other request, and reads
+// no request body. The function pages returns the web app's HTTPS URLs, which the user opens
+// after installing the certificate.
 func (c *CA) Handout(pages func() []string) http.Handler {
 	return &Handout{CA: c, Pages: pages}
 }
 
 // A Handout is the handler of CA.Handout, with further options.
 type Handout struct {
-	CA    *CA
-	Pages func() []string
+	CA    *CA             // the CA whose certificate is offered
+	Pages func() []string // returns the web app's HTTPS URLs whose certificates that CA signs
 
 	// Replaced is the name of a CA that devices should remove once they have this one, or "".
 	Replaced string
-	// Shared is the network CA, or nil unless an admin has asked for it. SharedPages returns the
-	// web app's URLs under it.
+	// Shared is the CA that all nodes of the network share. It is nil unless an admin has asked
+	// for it. SharedPages returns the web app's URLs whose certificates that CA signs.
 	Shared      *CA
 	SharedPages func() []string
 }
@@ -115,26 +117,27 @@ func attach(w http.ResponseWriter, r *http.Request, kind, name string, body []by
 func send(w http.ResponseWriter, r *http.Request, body []byte) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(body) // as above
+		_, _ = w.Write(body) // a client that is gone needs no answer
 	}
 }
 
-// instructions serves the page that explains the installation.
+// instructions serves the page that explains how to install the certificate of ca, in the
+// language with the given code.
 func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, code string) {
 	pages := h.Pages
 	if ca != h.CA {
 		pages = h.SharedPages
 	}
-	said := words{Language: lang.Of(code), ca: ca}
+	sentences := words{Language: lang.Of(code), ca: ca}
 	if ca == h.CA {
-		said.replaced = h.Replaced
+		sentences.replacedCA = h.Replaced
 		if h.Shared != nil {
-			said.other = sharedPath[1:] + "/"
+			sentences.networkCAURL = sharedPath[1:] + "/"
 		}
 	}
 	values := map[string]any{
-		"Style": template.CSS(style), "Words": said, "Fingerprint": lines(ca.Fingerprint()), "Pages": pages(),
-		"Whole": ca.Shared(), "Replaced": said.replaced, "Other": said.other,
+		"Style": template.CSS(style), "Words": sentences, "Fingerprint": lines(ca.Fingerprint()), "Pages": pages(),
+		"Whole": ca.Shared(), "Replaced": sentences.replacedCA, "Other": sentences.networkCAURL,
 		// Relative, because this page is also served under the web app's /install/.
 		"DER": PathDER[1:], "PEM": PathPEM[1:], "Profile": PathProfile[1:],
 	}
@@ -147,7 +150,8 @@ func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, c
 	send(w, r, b.Bytes())
 }
 
-// lines splits a fingerprint into four lines of eight pairs, for comparing with the console by eye.
+// lines splits a fingerprint into four lines of eight pairs of hex digits, so that a user can
+// compare it with the command line's output.
 func lines(fingerprint string) (out []string) {
 	pairs := strings.Split(fingerprint, ":")
 	for len(pairs) > 8 {

@@ -13,36 +13,36 @@ import (
 	"time"
 )
 
-// namesFor is how long this machine's addresses are cached, so that a flood of handshakes does not
-// cause a flood of system calls.
-const namesFor = time.Second
+// namesCacheTime is how long this machine's names and addresses are cached, so that a flood of
+// handshakes does not cause a flood of system calls.
+const namesCacheTime = time.Second
 
 // renewAhead is how long before it expires a certificate is replaced.
 const renewAhead = leafAhead / 3
 
-// A Keeper issues and renews the certificates of this node's web app. Their key is generated at the
-// start and exists only in memory.
+// A Keeper issues and renews the TLS server certificates of this node's web app. They share one
+// key, which NewKeeper generates and which exists only in memory.
 type Keeper struct {
 	ca    *CA
 	key   *ecdsa.PrivateKey
-	names func() Names
+	names func() Names // returns the web app's current names and addresses
 	now   func() time.Time
 	log   *slog.Logger
 
-	mu     sync.Mutex
-	held   map[string]held // see CA.choose
-	wanted Names           // the cached result of names
-	asked  time.Time       // when names was last called, monotonic
+	mu          sync.Mutex
+	certs       map[string]issuedCert // by requested host name, or "" for all other requests; see CA.choose
+	cachedNames Names                 // the cached result of k.names
+	cachedAt    time.Time             // when k.names was last called, by the monotonic clock
 }
 
-// held is a certificate with the names in it.
-type held struct {
+// An issuedCert is a certificate together with the names and addresses in it.
+type issuedCert struct {
 	cert *tls.Certificate
 	has  Names
 }
 
-// NewKeeper returns a Keeper. It calls names repeatedly for the current names, and dates
-// certificates by now.
+// NewKeeper returns a Keeper. It calls the first function repeatedly for the web app's current
+// names, and the second for the time by which certificates are dated.
 func NewKeeper(ca *CA, names func() Names, now func() time.Time, log *slog.Logger) (*Keeper, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -51,7 +51,7 @@ func NewKeeper(ca *CA, names func() Names, now func() time.Time, log *slog.Logge
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Keeper{ca: ca, key: key, names: names, now: now, log: log, held: map[string]held{}}, nil
+	return &Keeper{ca: ca, key: key, names: names, now: now, log: log, certs: map[string]issuedCert{}}, nil
 }
 
 // CA returns the authority.
@@ -72,18 +72,19 @@ func localAddr(c net.Conn) netip.Addr {
 	return ap.Addr()
 }
 
-// Certificate returns a currently valid certificate for a client that asks for the name server and
-// has connected to the address local. It carries the node's names and that address, or only the
-// requested name. A client cannot make the node sign any other name.
-func (k *Keeper) Certificate(server string, local netip.Addr) (*tls.Certificate, error) {
+// Certificate returns a currently valid certificate for a client that asked for serverName and
+// connected to localIP. The certificate carries either the requested name alone, or localIP and
+// the node's other addresses; under a network's CA it carries the node's names too. A client
+// cannot make the node sign a name that is not the node's.
+func (k *Keeper) Certificate(serverName string, localIP netip.Addr) (*tls.Certificate, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if time.Since(k.asked) >= namesFor {
-		k.wanted, k.asked = k.names(), time.Now()
+	if time.Since(k.cachedAt) >= namesCacheTime {
+		k.cachedNames, k.cachedAt = k.names(), time.Now()
 	}
 	now := k.now()
-	slot, want := k.ca.choose(server, k.ca.believed(Names{Hosts: k.wanted.Hosts, Addrs: append([]netip.Addr{local}, k.wanted.Addrs...)}))
-	h, ok := k.held[slot]
+	slot, want := k.ca.choose(serverName, k.ca.certifiable(Names{Hosts: k.cachedNames.Hosts, Addrs: append([]netip.Addr{localIP}, k.cachedNames.Addrs...)}))
+	h, ok := k.certs[slot]
 	if ok && !due(h.cert, now) && h.has.covers(want) {
 		return h.cert, nil
 	}
@@ -94,10 +95,10 @@ func (k *Keeper) Certificate(server string, local netip.Addr) (*tls.Certificate,
 	if ok {
 		k.log.Info("web app certificate renewed", "until", cert.Leaf.NotAfter.Format(time.DateOnly))
 	}
-	if len(k.held) > MaxNames { // drop the certificates of former names
-		clear(k.held)
+	if len(k.certs) > MaxNames { // drop the certificates of former names
+		clear(k.certs)
 	}
-	k.held[slot] = held{cert, want}
+	k.certs[slot] = issuedCert{cert, want}
 	return cert, nil
 }
 

@@ -16,19 +16,20 @@
 // page.listen and page.allowed_hosts. When these change, devices that use the new ones must
 // install the CA again. Some Android releases do not enforce a CA's name constraints.
 //
-// The network's CA is used where an admin asks for it (outrider web --network-ca on), and
-// on nodes whose web app was in use before nodes had their own CAs. Those nodes serve under
-// the network's CA on port 7443, and under their own on 7444, until no device has used it for
-// 30 days, the admin turns it off, or a revocation changes the network's secret. Until then
-// any node can impersonate this web app to such a device.
+// The network's CA is used where an admin asks for it (outrider web --network-ca on), and on
+// nodes whose web app was in use before nodes had their own CAs. Those older nodes serve a
+// certificate from the network's CA on port 7443, and one from their own CA on port 7444. They
+// stop using the network's CA when no device has needed it for 30 days, when the admin turns it
+// off, or when a revocation changes the network's secret. Until then any node can impersonate
+// this web app to a device that trusts the network's CA.
 //
 // # Rationale
 //
 //   - An admin does not sign a certificate for each node: a node can join while no admin is
 //     reachable, and its users would have to dismiss a warning until one was.
 //   - Each name has its own certificate, because a client rejects a whole certificate for
-//     one name that its CA does not cover. It has no subject, which GnuTLS would check
-//     against the name constraints.
+//     one name that its CA does not cover. A certificate has no subject, because GnuTLS would
+//     check the subject against the name constraints.
 //   - A certificate lasts 395 days, since Apple accepts 398, and begins 30 days in the past
 //     for slow clocks. Its key exists only in memory.
 //   - The CA certificate is served over plain HTTP, since the device trusts nothing yet. That
@@ -74,12 +75,12 @@ const (
 // 4.2.1.10). Addresses are not limited.
 var sharedNames = []string{"local", "localhost"}
 
-// A CA is a certificate authority: either one node's own, or that of one generation of a network's
-// secret.
+// A CA is a certificate authority: either one node's own, or the one that a network derives
+// from its shared secret. Each generation (rotation) of that secret gives a different CA.
 type CA struct {
 	cert  *x509.Certificate
 	key   deterministicSigner
-	scope *Scope // nil for a network's
+	scope *Scope // the name constraints; nil for a network's CA
 }
 
 // deterministicSigner signs as RFC 6979 says, so that the same key signs the same
@@ -90,15 +91,16 @@ func (k deterministicSigner) Sign(_ io.Reader, digest []byte, opts crypto.Signer
 	return k.PrivateKey.Sign(nil, digest, opts)
 }
 
-// New derives a network's CA from 32 secret bytes. network distinguishes networks in a phone's list
-// of CAs. It is the short form of the network's id, never its name, because every TLS client sees
-// it.
+// New derives a network's CA from 32 secret bytes. The argument network becomes part of the
+// CA's name, and tells networks apart in a phone's list of CAs. Pass the short form of the
+// network's ID, never the network's name, because every TLS client sees the CA's name.
 func New(seed [32]byte, network string) (*CA, error) {
 	return create(seed, "Outrider pages "+network, nil)
 }
 
-// NewOwn derives one node's CA from 32 bytes that only this node has. node is the name under which
-// devices list it. The same seed, node and scope give a byte-identical certificate.
+// NewOwn derives one node's CA from 32 bytes that only this node has. The argument node becomes
+// part of the name under which devices list the CA. The same arguments give a byte-identical
+// certificate.
 func NewOwn(seed [32]byte, node string, s Scope) (*CA, error) {
 	s = s.normalized()
 	return create(seed, "Outrider page of "+node, &s)
@@ -140,8 +142,8 @@ func create(seed [32]byte, name string, s *Scope) (*CA, error) {
 	return &CA{cert, signer, s}, nil
 }
 
-// keyFrom derives a P-256 key: the first of SHA-256(seed || 0), SHA-256(seed || 1) ... that is a
-// valid scalar. For all but one seed in 2^32, that is the first.
+// keyFrom derives a P-256 key: the first of SHA-256(seed || 0), SHA-256(seed || 1) ... that is
+// a valid scalar. For all but one seed in 2^32, the first candidate is valid.
 func keyFrom(seed [32]byte) (*ecdsa.PrivateKey, error) {
 	for i := range byte(8) {
 		scalar := sha256.Sum256(append(seed[:], i))

@@ -128,7 +128,7 @@ func TestP02RenewedByItself(t *testing.T) {
 	}
 	get := func(local string) *tls.Certificate {
 		t.Helper()
-		k.asked = time.Time{} // as if namesFor had gone by
+		k.cachedAt = time.Time{} // as if namesCacheTime had gone by
 		c, err := k.Certificate("", netip.MustParseAddr(local))
 		if err != nil {
 			t.Fatal(err)
@@ -184,10 +184,10 @@ func TestP02NamesHaveALimit(t *testing.T) {
 	for i := range MaxNames + 1 {
 		n.Addrs = append(n.Addrs, netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}))
 	}
-	if got := newCA(t).believed(n); len(got.Addrs) != MaxNames {
+	if got := newCA(t).certifiable(n); len(got.Addrs) != MaxNames {
 		t.Errorf("%d addresses", len(got.Addrs))
 	}
-	odd := newCA(t).believed(Names{Addrs: addrs("0.0.0.0", "fe80::1%eth0", "::ffff:10.0.0.1"), Hosts: []string{"A.LOCAL.", "a.local", "x.example", ""}})
+	odd := newCA(t).certifiable(Names{Addrs: addrs("0.0.0.0", "fe80::1%eth0", "::ffff:10.0.0.1"), Hosts: []string{"A.LOCAL.", "a.local", "x.example", ""}})
 	if len(odd.Addrs) != 2 || odd.Addrs[0].String() != "fe80::1" || odd.Addrs[1].String() != "10.0.0.1" || len(odd.Hosts) != 1 || odd.Hosts[0] != "a.local" {
 		t.Errorf("%+v", odd)
 	}

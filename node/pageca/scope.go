@@ -103,9 +103,9 @@ type Names struct {
 	Hosts []string
 }
 
-// believed returns at most MaxNames of the names, without zones, duplicates and names that the CA
-// may not certify.
-func (c *CA) believed(n Names) (out Names) {
+// certifiable returns the names and addresses in n that the CA may certify, at most MaxNames of
+// them, without IPv6 zones and duplicates.
+func (c *CA) certifiable(n Names) (out Names) {
 	seen := map[string]bool{}
 	add := func(s string) bool {
 		if s == "" || seen[s] || len(seen) >= MaxNames {
@@ -129,17 +129,20 @@ func (c *CA) believed(n Names) (out Names) {
 	return out
 }
 
-// choose returns the names for the certificate of a client that asks for the name server, which is
-// "" if it connected by address. A node's own CA gives each name a separate certificate: if the
-// settings add a name, devices that have the CA with its former constraints still accept all the
-// others. slot is the certificate's key in the Keeper.
-func (c *CA) choose(server string, all Names) (slot string, want Names) {
+// choose selects, from all of the node's names and addresses, those for one client's
+// certificate. serverName is the name that the client asked for, or "" if it connected by
+// address. cacheKey is the key under which the Keeper stores the certificate.
+//
+// A node's own CA gives each name a separate certificate. When the settings add a name, devices
+// may still have the CA certificate with its former constraints. Those devices then reject only
+// the new name's certificate.
+func (c *CA) choose(serverName string, all Names) (cacheKey string, want Names) {
 	if c.scope == nil {
 		return "", all
 	}
-	server = canonical(server)
-	if slices.Contains(all.Hosts, server) {
-		return server, Names{Hosts: []string{server}}
+	serverName = canonical(serverName)
+	if slices.Contains(all.Hosts, serverName) {
+		return serverName, Names{Hosts: []string{serverName}}
 	}
 	if len(all.Addrs) == 0 {
 		return "", all

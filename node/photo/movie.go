@@ -17,19 +17,20 @@ const (
 
 	visualEntry = 78 // bytes of a video's sample description before its boxes
 
-	pieceCost = 512 // bytes of memory for a box or chunk, in all the growing lists that it passes through
+	pieceCost = 512 // estimated bytes of memory for one box or chunk, summed over all the lists that record it
 )
 
 const errLargeIndex = Refusal("the index of that video needs too much memory: cut the video, " + moreMemory)
 
-// A piece is a byte range of a cleaned movie. Its content is data, or the same range of the file if
-// data is nil.
+// A piece is a byte range of a cleaned movie. Its content is the field data or, if that is nil,
+// the same range of the original file.
 type piece struct {
 	at, end int64
 	data    []byte
 }
 
-// A movie reads as its pieces, which are sorted and do not overlap, with zeros between them.
+// A movie is an io.ReaderAt for a cleaned file. It yields its pieces, which are sorted and do
+// not overlap, with zeros between them.
 type movie struct {
 	file   io.ReaderAt
 	pieces []piece
@@ -59,8 +60,8 @@ func ignoreEOF(err error) error {
 	return err
 }
 
-// boxAt parses the header of a box that may take at most left bytes.
-func boxAt(b []byte, left int64) (name string, head, size int64, ok bool) {
+// boxAt parses the header of a box that may take at most maxSize bytes.
+func boxAt(b []byte, maxSize int64) (name string, head, size int64, ok bool) {
 	if len(b) < 8 {
 		return "", 0, 0, false
 	}
@@ -69,22 +70,22 @@ func boxAt(b []byte, left int64) (name string, head, size int64, ok bool) {
 	size = int64(be.Uint32(b))
 	switch {
 	case size == 0:
-		size = left
+		size = maxSize
 	case size == 1 && len(b) >= 16:
 		head, size = 16, int64(be.Uint64(b[8:]))
 	}
-	return name, head, size, size >= head && size <= left
+	return name, head, size, size >= head && size <= maxSize
 }
 
 // An index holds the information from a movie's moov box.
 type index struct {
-	chunks     []piece // of picture and sound; end is 0 where the tables do not give it
-	starts     []int64 // of the chunks of all tracks
+	chunks     []piece // the chunks of picture and sound; a chunk's end is 0 if the tables do not give it
+	starts     []int64 // the file offsets of the chunks of all tracks
 	video      bool
 	others     bool // there are tracks other than picture and sound
 	fragmented bool
-	photos     bool // the frames of a track are JPEG, PNG or TIFF files
-	left       *budget
+	photos     bool    // the frames of a track are JPEG, PNG or TIFF files
+	left       *budget // the remaining memory budget
 
 	// For cleanFrames.
 	runs        []frameRun
@@ -193,11 +194,11 @@ var keptChildren = map[string][]string{
 	"minf": {"vmhd", "smhd", "hdlr", "dinf", "stbl"},
 }
 
-// each calls do for the boxes in b. It returns false if a box is malformed or do returns false.
-func each(b []byte, do func(name string, box, body []byte) bool) bool {
+// each calls visit for the boxes in b. It returns false if a box is malformed or visit returns false.
+func each(b []byte, visit func(name string, box, body []byte) bool) bool {
 	for len(b) >= 8 {
 		name, head, size, ok := boxAt(b, int64(len(b)))
-		if !ok || !do(name, b[:size], b[head:size]) {
+		if !ok || !visit(name, b[:size], b[head:size]) {
 			return false
 		}
 		b = b[size:]
@@ -244,8 +245,8 @@ func (ix *index) clean(parent string, b []byte) bool {
 	})
 }
 
-// table returns the rows of a box that has a row count at offset at, followed by rows of the given
-// width.
+// table returns the rows of a box that has a row count at the given offset, followed by rows of
+// the given width.
 func table(b []byte, at, width int) ([]byte, bool) {
 	if len(b) < at+4 || int64(be.Uint32(b[at:]))*int64(width) > int64(len(b)-at-4) {
 		return nil, false

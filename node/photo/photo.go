@@ -76,8 +76,8 @@ type Made struct {
 	Notes     []string // what the sender should know
 
 	memory *os.File
-	left   budget
-	keep   func(int64) // returns all but this much of the borrowed memory
+	left   budget      // the remaining memory budget, in bytes
+	keep   func(int64) // gives back all but this many bytes of the borrowed memory
 }
 
 // Close frees its memory.
@@ -177,7 +177,8 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 	return nil
 }
 
-// pixels decodes a still. The result may already be scaled down so that its longer side is side pixels.
+// pixels decodes a still image. The result may already be scaled down, so that its longer side
+// has the given number of pixels.
 func (m *Made) pixels(ctx context.Context, f *os.File, s still, side int) (image.Image, error) {
 	switch {
 	case s.mediaType == "image/jpeg" || s.mediaType == "image/png":

@@ -15,14 +15,14 @@ import (
 
 const maxScans = 100
 
-// Decode decodes a JPEG or PNG, if the result fits into memory while beside bytes are in use for
+// Decode decodes a JPEG or PNG, if the result fits into memory while otherBytes are in use for
 // other things.
-func Decode(data []byte, beside int64) (image.Image, error) {
+func Decode(data []byte, otherBytes int64) (image.Image, error) {
 	s, ok := readStill(data)
 	if !ok || s.mediaType != "image/jpeg" && s.mediaType != "image/png" {
 		return nil, errors.New("it is not a complete JPEG or PNG")
 	}
-	return s.decode(budget(max(0, processBudget()-beside-2*int64(len(data)))), "crop it or scale it down")
+	return s.decode(budget(max(0, processBudget()-otherBytes-2*int64(len(data)))), "crop it or scale it down")
 }
 
 // decode estimates the memory for the pixels before it decodes them: a small file can expand to
@@ -44,14 +44,14 @@ func (s still) decode(left budget, advice string) (img image.Image, err error) {
 	return img, nil
 }
 
-// shrunk composites a picture on white and scales it so that its longer side is at most side
-// pixels. Each output pixel is the mean of those that it covers. It works row by row, so it needs
-// no second large picture.
-func shrunk(src image.Image, side int) *image.RGBA {
+// shrunk composites a picture on white and scales it so that its longer side is at most maxSide
+// pixels. Each output pixel is the mean of those that it covers. It works row by row, so it
+// needs no second large picture.
+func shrunk(src image.Image, maxSide int) *image.RGBA {
 	b := src.Bounds()
-	longer := max(b.Dx(), b.Dy(), side)
+	longer := max(b.Dx(), b.Dy(), maxSide)
 	scale := func(n, by, of int) int { return int(int64(n) * int64(by) / int64(of)) }
-	w, h := max(1, scale(b.Dx(), side, longer)), max(1, scale(b.Dy(), side, longer))
+	w, h := max(1, scale(b.Dx(), maxSide, longer)), max(1, scale(b.Dy(), maxSide, longer))
 	out, row := image.NewRGBA(image.Rect(0, 0, w, h)), image.NewRGBA(image.Rect(0, 0, b.Dx(), 1))
 	sums := make([][4]uint64, w) // red, green, blue, and the number of pixels
 	for y := range h {

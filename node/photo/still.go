@@ -18,11 +18,12 @@ var (
 // A still is a cleaned JPEG, PNG, WebP, HEIC or AVIF image.
 type still struct {
 	mediaType string
-	// clean has the same pixels, colour profile and orientation as the original. It has no
-	// location, time, camera, comment or thumbnail, and no motion video that a phone appended.
+	// clean is the file's content with the same pixels, colour profile and orientation as the
+	// original. It has no location, time, camera, comment or thumbnail, and no motion video
+	// that a phone appended.
 	clean []byte
 	up    int // Exif's orientation; 0 and 1 are upright
-	scans int // each is a pass over the whole picture
+	scans int // the number of JPEG scans, each a pass over the whole picture
 
 	demuxer string // the ffmpeg demuxer, if Go cannot decode it and ffmpeg may
 
@@ -31,8 +32,8 @@ type still struct {
 	progressive, rgb bool
 }
 
-// cleanerFor returns the function that cleans in place a file that begins with head, or nil if it
-// is not a still.
+// cleanerFor returns the function that removes the metadata from a file in place, given the
+// file's first bytes. It returns nil if the file is not a still image.
 func cleanerFor(head []byte) func([]byte) (still, bool) {
 	switch {
 	case bytes.HasPrefix(head, jpegBegins):

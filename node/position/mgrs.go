@@ -19,18 +19,19 @@ var ErrOffEarth = errors.New("position: not a point on Earth")
 const (
 	axis       = 6378137.0 // equatorial, metres
 	flattening = 1 / 298.257223563
-	third      = flattening / (2 - flattening)
-	rectifying = axis / (1 + third) * (1 + third*third/4 + third*third*third*third/64)
+	third      = flattening / (2 - flattening)                                         // the third flattening, usually written n
+	rectifying = axis / (1 + third) * (1 + third*third/4 + third*third*third*third/64) // the rectifying radius, metres
 
 	utmScale      = 0.9996
 	falseEasting  = 500_000.0
 	falseNorthing = 10_000_000.0 // of the southern hemisphere
-	square        = 100_000.0    // metres
+	square        = 100_000.0    // side of a grid square, metres
 	onLine        = 1e-6         // metres added, so that a point on a grid line stays on its side
 )
 
 var eccentricity = math.Sqrt(flattening * (2 - flattening))
 
+// alpha holds the coefficients of Krüger's series.
 var alpha = [4]float64{
 	third/2 - 2*third*third/3 + 5*third*third*third/16 + 41*third*third*third*third/180,
 	13*third*third/48 - 3*third*third*third/5 + 557*third*third*third*third/1440,

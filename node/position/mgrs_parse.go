@@ -26,10 +26,11 @@ var reference = regexp.MustCompile(`^(?:(0?[1-9]|[1-5][0-9]|60)([C-HJ-NP-X])|([A
 // maxReference limits the input's length. A reference has 15 characters, plus spaces.
 const maxReference = 64
 
-// ParseMGRS parses a grid reference, with or without spaces. It returns the centre of the square in
-// degrees of WGS 84, and the square's side in metres, from 1 to 100,000. The reference may use the
-// grid of a neighbouring zone: near a zone's edge maps show both, and a unit keeps to one. The
-// error is OddDigits if the two numbers differ in length, and otherwise ErrNotMGRS.
+// ParseMGRS parses a grid reference, with or without spaces. It returns the centre of the
+// square in degrees of WGS 84, and the square's side in metres, from 1 to 100,000. The
+// reference may use the grid of a neighbouring zone, because maps show both grids near a zone's
+// edge, and a military unit keeps to one of them. The error is OddDigits if the two numbers
+// differ in length, and otherwise ErrNotMGRS.
 func ParseMGRS(text string) (lat, lon, size float64, err error) {
 	if len(text) > maxReference {
 		return 0, 0, 0, ErrNotMGRS

@@ -33,7 +33,7 @@ var errSentence = errors.New("position: not a good NMEA sentence")
 // speed and time, and both give the position. GLL, which has only the position, is used when
 // neither arrives. Other sentences are ignored.
 type nmea struct {
-	gga, rmc Fix
+	gga, rmc Fix // the latest fix from each of these sentence types
 }
 
 // line reads one line. ok is false when it has no fix.
@@ -74,9 +74,10 @@ func (r *nmea) line(raw []byte, now time.Time) (f Fix, ok bool, err error) {
 	return f, true, nil
 }
 
-// sentence checks the framing and checksum, and returns the sentence's type and fields. The talker
-// id (GP, GN, GL, …) is ignored. The sentence begins at the last dollar sign, because a receiver's
-// binary messages have no line end, and some receivers write two.
+// sentence checks the framing and checksum, and returns the sentence's type and fields. The
+// talker id (GP, GN, GL, …) is ignored. The sentence begins at the last dollar sign in the
+// line. That skips any binary message before it, which has no line end of its own, and copes
+// with receivers that write two dollar signs.
 func sentence(raw []byte) (kind string, fields []string, err error) {
 	s := strings.TrimRight(string(raw[max(0, bytes.LastIndexByte(raw, '$')):]), "\r\n")
 	body, sum, found := strings.Cut(strings.TrimPrefix(s, "$"), "*")

@@ -72,7 +72,7 @@ type Options struct {
 // A Source reads one receiver.
 type Source struct {
 	o    Options
-	tell *func(time.Time) // may be nil; a pointer keeps Source comparable
+	tell *func(time.Time) // receives the receiver's time; may be nil; a pointer keeps Source comparable
 
 	mu  sync.Mutex
 	up  bool // there is a connection
@@ -87,8 +87,8 @@ func New(o Options) *Source {
 	return &Source{o: o}
 }
 
-// OnTime registers tell, which is called with the receiver's time at each fix that has one. Call it
-// before Run.
+// OnTime registers a function that is called with the receiver's time at each fix that has one.
+// Call it before Run.
 func (s *Source) OnTime(tell func(time.Time)) { s.tell = &tell }
 
 // Latest returns the newest fix and its age; ok is false when there was none.
@@ -164,7 +164,8 @@ func (s *Source) connectAndRead(ctx context.Context) error {
 	return s.read(c)
 }
 
-// connected records that there is a connection, and closes it when ctx ends or end is called.
+// connected records that there is a connection, and closes the connection when ctx ends or the
+// returned function is called.
 func (s *Source) connected(ctx context.Context, c io.Closer) (end func()) {
 	s.connect(true)
 	stop := context.AfterFunc(ctx, func() { c.Close() })

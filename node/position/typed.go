@@ -123,13 +123,14 @@ type typedNumber struct {
 	group int    // letters and separators divide the numbers into groups
 }
 
+// typedTokens is the tokenised form of a position in degrees.
 type typedTokens struct {
 	numbers []typedNumber
-	letters []byte
-	before  int  // how many numbers precede the first letter
-	near    int  // whether that letter touches the number before it (0), after it (1) or neither (-1)
-	marked  bool // symbols distinguish degrees from minutes
-	comma   bool
+	letters []byte // the hemisphere letters, in order
+	before  int    // how many numbers precede the first letter
+	near    int    // whether that letter touches the number before it (0), after it (1) or neither (-1)
+	marked  bool   // symbols distinguish degrees from minutes
+	comma   bool   // the text has decimal commas
 }
 
 func tokens(text string) (t typedTokens, err error) {

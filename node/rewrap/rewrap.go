@@ -1,8 +1,9 @@
-// Package rewrap republishes control objects before their bundles expire. A bundle lives for a
-// year at most, but certificates and revocations must be known for longer. Each node therefore
-// puts objects that are still valid into a new bundle in time ([Keeper.Round]). All nodes
-// create the same bundle, and of two bundles with one object the mesh keeps the one with the
-// longer lifetime.
+// Package rewrap republishes control objects (certificates, revocations and policies) before
+// their bundles expire. A bundle, the unit that the mesh stores and forwards, lives for a year
+// at most, but certificates and revocations must be known for longer. Each node therefore puts
+// objects that are still valid into a new bundle in time ([Keeper.Round]). All nodes create the
+// same bundle, and of two bundles with one object the mesh keeps the one with the longer
+// lifetime.
 package rewrap
 
 import (
@@ -26,8 +27,9 @@ const (
 	// rewrapAhead is the remaining lifetime at which a bundle is replaced. A node that is away
 	// for that long finds the new bundle on its return.
 	rewrapAhead = 120 * 24 * time.Hour
-	// resealAt is the least number of newer network secrets at which an object is encrypted
-	// again under the newest. Nodes keep sixteen secrets.
+	// resealAt is how many rotations of the network secret an object may fall behind, at the
+	// least, before it is encrypted again under the newest secret. Nodes keep only sixteen
+	// secrets, and could not decrypt an object that is older than all of them.
 	resealAt = 8
 	// Period is how often to call Keeper.Round.
 	Period = 24 * time.Hour
@@ -60,9 +62,10 @@ type Keeper struct{ deps Deps }
 // New returns a Keeper.
 func New(d Deps) *Keeper { return &Keeper{d} }
 
-// Round submits a new bundle for each object in list that is still needed and whose bundle
-// expires soon, or whose network secret is getting old. It returns how many. list may include
-// bundles that the agent dropped when it accounted for the node's downtime.
+// Round submits a new bundle for each listed object that is still needed, if its bundle expires
+// soon or the network secret that encrypts it is getting old. It returns the number of new
+// bundles. The list may include bundles that the agent has dropped because they expired while
+// the node was switched off.
 func (k *Keeper) Round(ctx context.Context, list []Held) (wrapped int, err error) {
 	for _, h := range list {
 		x := k.deps.Agent.Explain(h.ID)
@@ -89,8 +92,9 @@ func (k *Keeper) Round(ctx context.Context, list []Held) (wrapped int, err error
 	return wrapped, nil
 }
 
-// resealThreshold differs from node to node, so that one node goes first: encrypting an object
-// again gives a different bundle on each node.
+// resealThreshold returns how many rotations of the network secret an object may fall behind
+// before this node encrypts it again. Doing so gives a different bundle on each node. So the
+// threshold varies between nodes, to let one node go first and spare the others the work.
 func (k *Keeper) resealThreshold() int { return resealAt + int(k.deps.Self[0]%6) }
 
 // Header returns the header of a control object's bundle. The key only distinguishes it from
@@ -101,8 +105,8 @@ func Header(tag identity.Tag, life time.Duration, key bundle.PurgeKey) bundle.He
 	}
 }
 
-// Next returns the bundle that replaces h. Its lifetime is one minute longer, or, if h already
-// has the maximum lifetime, its id is smaller.
+// Next returns the bundle that replaces h. To outrank h, the new bundle has a lifetime that is
+// one minute longer or, if h already has the maximum lifetime, a smaller ID.
 func Next(h Held, payload []byte, tag identity.Tag) (b bundle.Bundle, err error) {
 	life := min(max(h.Lifetime, Lifetime)+time.Minute, bundle.MaxLifetime)
 	for try := range uint32(1 << 12) {

@@ -25,7 +25,7 @@ func groupName(text string) string {
 
 // inherit copies the options, members, rooms and archive user of another version into c.
 func inherit(c *policy.Config, from policy.Config) {
-	if c.Compliance != from.Compliance { // going back to a version does not bring back a replaced key
+	if c.Compliance != from.Compliance { // going back to an earlier version does not bring back an archive key that was replaced since
 		c.Compliance, c.ReaderKey = from.Compliance, from.ReaderKey
 	}
 	c.Switches, c.Members = from.Switches, from.Members
@@ -35,8 +35,9 @@ func inherit(c *policy.Config, from policy.Config) {
 	c.KeepTracks = from.KeepTracks
 }
 
-// earlierVersion finds the version of a group to go back to. Number 0 means the one before the
-// newest, which after a withdrawal is the withdrawn version.
+// earlierVersion finds the version of a group's policy to go back to, by its number. Number 0
+// selects the version before the newest. If the newest is a withdrawal, that is the version
+// that was withdrawn.
 func earlierVersion(versions []policy.Version, group string, number, newest uint64) (found policy.Config, err error) {
 	var known []string
 	for _, v := range versions {
@@ -105,7 +106,7 @@ func (d Service) previewChanges(c policy.Config) (out Foreseen, err error) {
 	before := d.Rules.State()
 	prev := policy.Base(d.versions(issued, c.Group))
 	known := prev.Sequence > 0 && !prev.Withdrawn
-	if known && prev.Pushed { // this node may not have received it back from the mesh yet
+	if known && prev.Pushed { // a version that was just pushed to the mesh may not be in force on this node yet
 		before = stateWith(before, prev.Config)
 	}
 	after := stateWith(before, c)

@@ -11,8 +11,9 @@ import (
 	"outrider/offline/policy"
 )
 
-// Clear reports whether a policy in force lets a room's messages be forwarded unencrypted. An
-// unverified policy does not count, and none does while a policy is lost.
+// Clear reports whether a policy in force lets a room's messages be forwarded in the clear,
+// that is, unencrypted. A policy that was accepted under an unconfirmed clock does not count.
+// While any stored policy is lost to disk damage, the answer is false.
 func (r *Rules) Clear(network identity.NetworkID, id envelope.ConversationID) bool {
 	st := r.State()
 	return !st.Lost && slices.ContainsFunc(st.Groups, func(g policy.Group) bool {

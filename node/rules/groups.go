@@ -10,9 +10,10 @@ import (
 	"outrider/offline/policy"
 )
 
-// Groups returns the security groups in package chat's form. Membership lets a user read a
-// group's rooms, so disputed members are left out. While a policy is lost there are no groups,
-// because it may have moved users out of the group default.
+// Groups returns the security groups (the sets of users to whom one policy applies) in package
+// chat's form. Membership lets a user read a group's rooms, so members whose membership is
+// disputed between versions are left out. While a stored policy is lost to disk damage, Groups
+// returns none: the lost policy may have moved users out of the group named "default".
 func (r *Rules) Groups() (out []chat.SecurityGroup) {
 	st := r.State()
 	if st.Lost {
@@ -46,8 +47,9 @@ var errAudienceRole = &chat.Plain{
 	Text: "only an admin with all roles may let more people read this group's default rooms; outrider admin list shows who may", Is: chat.ErrRole,
 }
 
-// widensAudience reports whether nodes would ignore members or unencrypted rooms of c if a
-// limited admin signed it.
+// widensAudience reports whether c adds members or unencrypted rooms that nodes would ignore if
+// c were signed by a limited admin, one who lacks some admin role. The list holds the versions
+// that c was derived from.
 func widensAudience(c policy.Config, from []policy.Version) bool {
 	return policy.Base(append(slices.Clone(from), policy.Version{Config: c, Limited: true})).AudienceIgnored
 }
@@ -67,12 +69,13 @@ func fillRooms(c *policy.Config, q NewConfig) (err error) {
 	return fillClear(c, q)
 }
 
-// titles returns the validated titles in asked, or before if asked is nil.
-func titles(before, asked []string) (out []string, err error) {
-	if asked == nil {
-		return before, nil
+// titles returns the requested room titles after validating them, or the current titles if the
+// request is nil.
+func titles(current, requested []string) (out []string, err error) {
+	if requested == nil {
+		return current, nil
 	}
-	for _, s := range asked {
+	for _, s := range requested {
 		if s, err = room.Title(s); err != nil {
 			return nil, &chat.Plain{Text: fmt.Sprintf("a room's title has 1 to %d bytes", room.MaxTitle), Is: chat.ErrInvalid}
 		}
@@ -81,7 +84,8 @@ func titles(before, asked []string) (out []string, err error) {
 	return out, nil
 }
 
-// roomChanges describes which default rooms open and which are frozen.
+// roomChanges describes which default rooms (the rooms that a policy defines) open, and which
+// are frozen because no policy names them any more.
 func roomChanges(before, after policy.State) (lines []string) {
 	named := func(st policy.State) (rooms []string) {
 		for _, g := range st.Groups {

@@ -45,9 +45,10 @@ func checkIssued(raw []byte) error { return identity.Unmarshal(raw, new(issuedFi
 // Files returns this package's files that the data directory stores in two copies.
 func Files() home.Files { return home.Files{fileName: checkFile, issuedName: checkIssued} }
 
+// An issuedConfig is one policy version that was issued on this node.
 type issuedConfig struct {
-	Raw   []byte `cbor:"1,keyasint"`
-	Frame []byte `cbor:"2,keyasint,omitempty"` // absent if pushed
+	Raw   []byte `cbor:"1,keyasint"`           // the signed policy
+	Frame []byte `cbor:"2,keyasint,omitempty"` // the encrypted form that its link carries; absent if it was pushed over the mesh instead
 }
 
 func (d Service) loadIssued() (f issuedFile, err error) {
@@ -157,24 +158,25 @@ func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err 
 	return out, nil
 }
 
-// sign completes the parts of c that depend on its issuer, and signs it. from holds the
-// versions that c was derived from; c's history must not include one that has arrived since.
-func (d Service) sign(c policy.Config, from []policy.Version, q NewConfig, a home.Signer) (identity.SignedConfig, error) {
+// sign completes the parts of c that depend on its issuer, and signs it. baseVersions holds the
+// versions that c was derived from. The history recorded in c is built from exactly those,
+// because it must not claim a version that has arrived since.
+func (d Service) sign(c policy.Config, baseVersions []policy.Version, q NewConfig, a home.Signer) (identity.SignedConfig, error) {
 	if limited(a.Cert) {
 		if err := d.preserveReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
 		}
-		if err := checkPrivileged(c, from); err != nil {
+		if err := checkPrivileged(c, baseVersions); err != nil {
 			return identity.SignedConfig{}, err
 		}
-		if widensAudience(c, from) {
+		if widensAudience(c, baseVersions) {
 			return identity.SignedConfig{}, errAudienceRole
 		}
 	}
 	restored := d.Home.Restored()
-	branched := !restored.IsZero() || slices.ContainsFunc(from, func(v policy.Version) bool { return policy.Branch(v.Signed) != 0 })
+	branched := !restored.IsZero() || slices.ContainsFunc(baseVersions, func(v policy.Version) bool { return policy.Branch(v.Signed) != 0 })
 	if branched || len(d.Roster.Admins()) > 1 { // a single series of versions needs no history, and stays short
-		c.Follow(from, a.Key.Public().ID(), restored)
+		c.Follow(baseVersions, a.Key.Public().ID(), restored)
 	}
 	return c.Sign(d.Roster.Root().ID(), a.Key)
 }
@@ -191,8 +193,8 @@ func (d Service) push(s identity.SignedConfig) error {
 	return nil
 }
 
-// seal encrypts a signed policy for export. It returns the frame and, if it generated one, the
-// password.
+// seal encrypts a signed policy for export. It returns the frame, which is the binary content
+// of a link or file, and the password if it generated one.
 func (d Service) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.Membership, s identity.SignedConfig) (frame []byte, password string, err error) {
 	u := deeplink.Update{Config: s, Admin: a.Cert}
 	if q.Open {
@@ -238,10 +240,10 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 			c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(id identity.UserID) bool { return slices.Contains(prev.Disputed, id) })
 		}
 	} else if rest := policy.Base(d.versions(issued, policy.Default)); rest.Sequence > 0 {
-		// The new group's members leave default, and must keep its restrictions.
+		// The new group's members leave the group named "default", and must keep its restrictions.
 		c.Switches, c.KeepTracks = rest.Switches, rest.KeepTracks
-		c.Switches.Tag = ""               // a group without a tag uses default's
-		c.Switches.MeshtasticBridges = "" // bridges belong to default's rooms
+		c.Switches.Tag = ""               // a group without a tag uses that of "default"
+		c.Switches.MeshtasticBridges = "" // bridges belong to the rooms of "default"
 	}
 	if q.Back != nil {
 		old, err := earlierVersion(append(d.versionsOfOtherAdmins(issued), issued.versions()...), q.Group, *q.Back, highest)
@@ -389,7 +391,8 @@ func (d Service) newestLink(group string) (out IssuedConfig, err error) {
 	return out, fmt.Errorf("rules: issue policy: no link of group %s was issued here: %w", group, chat.ErrNotFound)
 }
 
-// Issued lists the versions of all admins that this admin's node knows, by group and newest first.
+// Issued lists the policy versions that this node knows, whichever admin issued them, by group
+// and newest first.
 func (d Service) Issued(context.Context) (out []IssuedConfig, err error) {
 	f, err := d.loadIssued()
 	if err != nil {

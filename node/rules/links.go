@@ -69,7 +69,7 @@ func (d Service) preview(k storedVersion) ([]wire.LinkChange, error) {
 	if err != nil {
 		return nil, err
 	}
-	before, after := d.Rules.with(k)
+	before, after := d.Rules.statesWith(k)
 	next := inForce(after, v.Group)
 	next.Withdrawn = v.Withdrawn
 	return differences(inForce(before, v.Group), next, d.nameOf), nil

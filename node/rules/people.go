@@ -35,7 +35,8 @@ func (d Service) People(context.Context) (out wire.Roll, err error) {
 	return out, nil
 }
 
-// invited returns the delegate certificates of open join links, by invited user.
+// invited returns, by invited user, the certificates of the delegate keys that open join links
+// carry. Each certificate states the roles that its user will get.
 func (d Service) invited() map[identity.UserID]identity.Certificate {
 	links := map[identity.UserID]identity.Certificate{}
 	for _, e := range d.Roster.Enrolments() {
@@ -46,7 +47,7 @@ func (d Service) invited() map[identity.UserID]identity.Certificate {
 	return links
 }
 
-// everybody returns all users, all invited people and the users in more, sorted by name.
+// everybody returns all users, all invited people and the users in the given lists, sorted by name.
 func (d Service) everybody(more ...[]identity.UserID) []identity.UserID {
 	all := slices.Concat(more...)
 	for _, u := range d.Roster.Users() {

@@ -12,9 +12,10 @@ import (
 // groupListName is the group list's path within the data directory.
 const groupListName = "policy-groups"
 
-// A groupList holds the sorted names of the groups that have a policy on this node. It is
-// stored apart from the policies. If those are lost, it shows which ones must arrive again
-// before the rules are known; the mesh brings back only pushed policies.
+// A groupList holds the sorted names of the security groups that have a policy on this node. It
+// is stored apart from the policies. If the policies are lost, the list shows which ones must
+// arrive again before the rules are known. Only policies that were pushed over the mesh come
+// back by themselves.
 type groupList []string
 
 // readGroupList returns nil if the list itself is lost. It is then rebuilt from the policies.

@@ -38,10 +38,10 @@ const (
 
 // A Policy describes the rules now in force, for one user or for the operator.
 type Policy struct {
-	Files, Location Switch   // for the requesting user
-	NoReadReceipts  string   // the group that forbids them, or ""
-	NoATAK          string   // likewise
-	NoPreviews      string   // likewise
+	Files, Location Switch   // whether the requesting user may send files and positions
+	NoReadReceipts  string   // the group that forbids read receipts, or ""
+	NoATAK          string   // the group that forbids TAK clients, or ""
+	NoPreviews      string   // the group that forbids previews, or ""
 	Groups          []string // the user's security groups
 	Configs         []ConfigState
 	Readers         []Reader // the archive users, whom every user can see
@@ -65,7 +65,7 @@ type Reader struct {
 // ConfigState describes a group's policy in force, or one version of it.
 type ConfigState struct {
 	Group           string
-	Sequence        uint64
+	Sequence        uint64 // the version number
 	Source          string // link, file, mesh
 	Issued, Expires time.Time
 	PastDays        int // days since Expires; a day that has begun counts
@@ -75,14 +75,14 @@ type ConfigState struct {
 	NoPreviews      bool
 	KeepDays        uint16
 	KeepTracks      time.Duration
-	Members         []Reader // empty for the group "default"
-	Seen            uint64   // the highest version seen; if above Sequence, a stronger source overrides it
-	Conflict        bool     // two different versions have this number
-	Merged          bool     // merged from versions that admins made concurrently
-	Unverified      bool     // accepted under a clock that is not confirmed
-	Later           bool     // made by a later release; not all of it is enforced here
-	Compliance      identity.UserID
-	ComplianceName  string // empty if the name has not reached this node
+	Members         []Reader        // empty for the group "default"
+	Seen            uint64          // the highest version seen; if above Sequence, that version is overridden by this one's higher-ranking Source
+	Conflict        bool            // two different versions have this number
+	Merged          bool            // merged from versions that admins made concurrently
+	Unverified      bool            // accepted under a clock that is not confirmed
+	Later           bool            // made by a later release; not all of it is enforced here
+	Compliance      identity.UserID // the archive user, who receives a copy of all messages; zero if none
+	ComplianceName  string          // empty if the name has not reached this node
 
 	Rooms, NetworkRooms []string // titles of default rooms
 	Clear               []string // the rooms that may be forwarded unencrypted
@@ -117,7 +117,7 @@ type NewConfig struct {
 	Settings map[string]string // values by the names of policy.Table
 
 	Add, Remove []string // members, by name or id; the others stay
-	Back        *uint64  // the version to start from in place of the newest; 0: the one before it
+	Back        *uint64  // the version to start from in place of the newest; 0 means the one before the newest
 	DryRun      bool     // only describe the changes; needs no admin password
 }
 
@@ -141,7 +141,7 @@ type IssuedConfig struct {
 
 // GivenConfig is an exported policy to be read or applied.
 type GivenConfig struct {
-	Link     string // or a bare frame as text
+	Link     string // a link, or the encrypted policy that a link carries, as text
 	Password []byte // empty if it needs none
 	File     bool   // it came as a file
 }

@@ -29,8 +29,10 @@ import (
 	"outrider/store/keep"
 )
 
-// maxTies is how many different versions with one number are kept. Two are enough to raise the
-// alarm, and more would hardly make the result stricter.
+// maxTies is how many different versions of a policy with the same version number are kept.
+// Such a tie is a conflict, which is reported and is resolved by taking the stricter value of
+// each option. Two versions are enough to detect it, and more would hardly make the result
+// stricter.
 const maxTies = 4
 
 // policyFile is the content of the file "policy": the versions that this node knows. They are
@@ -62,14 +64,14 @@ type Rules struct {
 	unwritten bool // known has changes that are not on disk
 	groupList groupList
 	state     policy.State
-	rulings   map[identity.UserID]chat.Policy // cache of each user's policy under state
-	changed   chan struct{}
+	rulings   map[identity.UserID]chat.Policy // cache of each user's policy, derived from r.state
+	changed   chan struct{}                   // closed and replaced when r.state changes
 }
 
-// Load reads the policies in a data directory. The roster known supplies pushed policies and
-// revocations; it may be nil.
-func Load(h *home.Home, known *roster.Roster, log *slog.Logger) (*Rules, error) {
-	r := &Rules{home: h, log: log, roster: known, groupList: readGroupList(h.Place()), changed: make(chan struct{})}
+// Load reads the policies in a data directory. members is the network's roster, which supplies
+// revocations and the policies pushed over the mesh; it may be nil.
+func Load(h *home.Home, members *roster.Roster, log *slog.Logger) (*Rules, error) {
+	r := &Rules{home: h, log: log, roster: members, groupList: readGroupList(h.Place()), changed: make(chan struct{})}
 	raw, _, err := keep.Read(h.Place(fileName), checkFile, h.Shelf())
 	if err == nil {
 		err = identity.Unmarshal(raw, &r.known)
@@ -232,6 +234,7 @@ func (r *Rules) recompute() {
 	}
 }
 
+// revoked reports whether a revocation of its issuer has invalidated c.
 func (r *Rules) revoked(c identity.SignedConfig) bool {
 	return r.roster != nil && r.roster.ConfigFallen(c)
 }
@@ -245,8 +248,8 @@ func (k storedVersion) version() (policy.Version, error) {
 	return policy.Version{Config: c, Signed: s, Source: k.Source, Unverified: k.Mark != nil, Limited: k.limited()}, err
 }
 
-// limited reports whether the issuer lacks some admin role. It is false for entries of the list
-// of issued versions, which have no certificate.
+// limited reports whether the issuer lacks some admin role. It is false if k has no issuer's
+// certificate, as is the case for entries in the list of versions issued on this node.
 func (k storedVersion) limited() bool {
 	admin, err := identity.ParseCertificate(k.Admin)
 	return err == nil && limited(admin)
@@ -262,7 +265,7 @@ func (f policyFile) clone() policyFile {
 
 // add inserts a version unless it is known or outdated, and drops the versions that it
 // outdates. For each group, source, issuer and branch, only versions with the highest number
-// stay.
+// stay. A branch (see policy.Branch) is a separate series of version numbers.
 func (f *policyFile) add(k storedVersion) {
 	s, err := identity.ParseConfig(k.Raw)
 	if err != nil {
@@ -317,15 +320,15 @@ func (r *Rules) versions(group string) (list []policy.Version) {
 }
 
 // Confirm rechecks the versions that were accepted under an unconfirmed clock, once the time is
-// known, and drops those that had expired. ran is the node's uptime, and stepped says whether
-// the clock was set since the start.
-func (r *Rules) Confirm(now time.Time, ran time.Duration, stepped bool) error {
+// known, and drops those that had expired. Its arguments are the trusted time, the node's
+// uptime, and whether the clock was set since the node started.
+func (r *Rules) Confirm(now time.Time, uptime time.Duration, clockWasSet bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.known.clone()
 	next.Versions = nil
 	for _, k := range r.known.Versions {
-		if k.Mark != nil && k.Mark.Late(now, ran, stepped) {
+		if k.Mark != nil && k.Mark.Late(now, uptime, clockWasSet) {
 			r.log.Warn("a policy is ignored: it had expired when it was applied")
 			continue
 		}
@@ -335,8 +338,8 @@ func (r *Rules) Confirm(now time.Time, ran time.Duration, stepped bool) error {
 	return r.writeAndUse(next)
 }
 
-// checkNotOutdated returns an error if v is withdrawn, or if a known version outdates it
-// regardless of any others.
+// checkNotOutdated returns an error if v is withdrawn, or if a single known version is enough
+// to outdate it.
 func (r *Rules) checkNotOutdated(v policy.Version) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -353,7 +356,7 @@ func (r *Rules) checkNotOutdated(v policy.Version) error {
 }
 
 // with returns the state in force, and the state that adding k would give.
-func (r *Rules) with(k storedVersion) (before, after policy.State) {
+func (r *Rules) statesWith(k storedVersion) (before, after policy.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.known.clone()
@@ -376,8 +379,9 @@ func (r *Rules) addDurably(k storedVersion) error {
 	return nil
 }
 
-// seen returns a group's highest version number ever seen, unless a revoked admin signed that
-// version: a stolen key may have used the largest possible number.
+// seen returns a group's highest version number ever seen. If a revoked admin signed that
+// version, it returns the highest valid version's number instead, because a stolen key may have
+// used the largest possible number.
 func (r *Rules) seen(group string) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

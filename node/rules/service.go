@@ -39,10 +39,10 @@ type Deps struct {
 	Rules     *Rules
 	Roster    *roster.Roster // nil while the node is enrolling
 	Clock     identity.Clock
-	Links     identity.Clock // decides whether an exported policy has expired
+	Links     identity.Clock // the clock that decides whether an exported policy has expired
 	Settings  config.Config
-	Admin     func(ctx context.Context, password []byte) (home.Signer, error)
-	Published func() // called when the data directory has new objects for the mesh
+	Admin     func(ctx context.Context, password []byte) (home.Signer, error) // decrypts the admin key
+	Published func()                                                          // called when the data directory has new objects for the mesh
 }
 
 // A Service issues, reads and applies signed policies in a node's data directory. It works the
@@ -108,9 +108,9 @@ func (d Service) open(ctx context.Context, q GivenConfig) (v policy.Version, k s
 	return v, k, nil
 }
 
-// sourceOf returns the source by which a policy is ranked. A policy signed as pushed counts as
-// from the mesh, even if a courier brought it. The caller sets file only for a file with a
-// password; one without is just a saved link.
+// sourceOf returns the source by which a policy is ranked. A policy that was signed for pushing
+// counts as from the mesh, even if a person brought it. The caller passes true only for a file
+// that needs a password; a file without one is just a saved link.
 func sourceOf(c identity.SignedConfig, file bool) policy.Source {
 	switch {
 	case c.Handout == identity.Pushed:
@@ -147,7 +147,7 @@ func (d Service) outcome(v policy.Version, k storedVersion) (out OpenedConfig, e
 	if err := d.Rules.checkNotOutdated(v); err != nil {
 		return out, fmt.Errorf("rules: apply policy: %w", err)
 	}
-	before, after := d.Rules.with(k)
+	before, after := d.Rules.statesWith(k)
 	for _, g := range after.Groups {
 		if g.Group == v.Group {
 			out.InForce = g.Source == v.Source && (g.Sequence == v.Sequence || g.Merged)
@@ -245,7 +245,8 @@ func pastDays(end, now time.Time) int {
 	return 0
 }
 
-// Policy is part of [Configs].
+// Policy returns the policy in force. A user gets their own options and the groups that those
+// come from. The zero user, which stands for the operator, gets all groups.
 func (d Service) Policy(_ context.Context, user identity.UserID) (out Policy, err error) {
 	st := d.Rules.State()
 	for _, id := range st.ComplianceReaders() {

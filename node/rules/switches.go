@@ -69,7 +69,9 @@ func (d Service) checkBots(c policy.Config) error {
 	return nil
 }
 
-// checkPrivileged refuses a limited admin's change that nodes would ignore.
+// checkPrivileged is called for an admin who lacks some admin role. It refuses a change to a
+// privileged option, which nodes would ignore from such an admin. The list holds the versions
+// that c was derived from.
 func checkPrivileged(c policy.Config, from []policy.Version) error {
 	base := policy.Base(from).Config
 	for _, s := range policy.Table {

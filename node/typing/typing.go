@@ -26,8 +26,9 @@ const (
 	maxReceiveRate = 50 // incoming signs per second that a node processes
 )
 
-// Tell is the callback that notifies user that who is typing in a conversation.
-type Tell = func(user identity.UserID, in identity.Conversation, who identity.UserID)
+// Tell is the callback that notifies a user that another user, the typist, is typing in a
+// conversation.
+type Tell = func(user identity.UserID, in identity.Conversation, typist identity.UserID)
 
 // Chat creates and reads signs with its users' keys.
 type Chat interface {
@@ -40,7 +41,7 @@ type Signs struct {
 	bus   *cascade.Bus
 	chat  Chat
 	tell  Tell
-	heard *rate.Limiter
+	heard *rate.Limiter // limits incoming signs
 
 	mu     sync.Mutex
 	member *cascade.Member               // nil while nobody types
@@ -120,6 +121,8 @@ func (s *Signs) Run(ctx context.Context) error {
 	}
 }
 
+// forget drops the users whose last sign is at least that old, and unsubscribes the node if
+// none is left.
 func (s *Signs) forget(older time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,11 +34,11 @@ const (
 
 // An Entry is one admin action in the audit log.
 type Entry struct {
-	At      time.Time `json:"at"` // by the node's clock
-	Via     string    `json:"via"`
-	From    string    `json:"from,omitempty"` // the browser's address, if the action came from the admin page
-	Act     string    `json:"act"`            // the API path without /v1/, or the command if no node was running
-	About   []string  `json:"about,omitempty"`
+	At      time.Time `json:"at"`                // by the node's clock
+	Via     string    `json:"via"`               // how the action was requested: ViaPage, ViaCommand or ViaToken
+	From    string    `json:"from,omitempty"`    // the browser's address, if the action came from the admin page
+	Act     string    `json:"act"`               // the API path without /v1/, or the command if no node was running
+	About   []string  `json:"about,omitempty"`   // what the action applied to
 	Changes []string  `json:"changes,omitempty"` // descriptions for the reader
 	Refused string    `json:"refused,omitempty"` // the error code, if the action was refused
 }
@@ -106,9 +106,9 @@ type Page struct {
 	Before  int64   // pass to Record for older entries; 0 if there are none
 }
 
-// Record reads at most limit entries that precede the file offset before, where 0 means the end
-// of the log. Its cost does not grow with the log's size.
-func (w Warden) Record(before int64, limit int) (p Page, err error) {
+// Record reads at most limit entries that precede the file offset endOffset, where 0 means the
+// end of the log. Its cost does not grow with the log's size.
+func (w Warden) Record(endOffset int64, limit int) (p Page, err error) {
 	f, err := os.Open(w.home.Place(auditLogFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
@@ -121,11 +121,11 @@ func (w Warden) Record(before int64, limit int) (p Page, err error) {
 	if err != nil {
 		return p, fmt.Errorf("read the audit log: %w", err)
 	}
-	if before <= 0 || before > info.Size() {
-		before = info.Size()
+	if endOffset <= 0 || endOffset > info.Size() {
+		endOffset = info.Size()
 	}
-	start := max(0, before-readWindow)
-	raw := make([]byte, before-start)
+	start := max(0, endOffset-readWindow)
+	raw := make([]byte, endOffset-start)
 	if _, err := f.ReadAt(raw, start); err != nil {
 		return p, fmt.Errorf("read the audit log: %w", err)
 	}
@@ -134,13 +134,13 @@ func (w Warden) Record(before int64, limit int) (p Page, err error) {
 	return p, nil
 }
 
-// readLines decodes up to limit entries from the end of raw. If whole is false, raw may begin
-// in the middle of a line.
-func readLines(key [32]byte, raw []byte, whole bool, limit int) (p Page) {
+// readLines decodes up to limit entries from the end of raw. Unless startsAtLine is set, raw
+// may begin in the middle of a line.
+func readLines(key [32]byte, raw []byte, startsAtLine bool, limit int) (p Page) {
 	size := len(raw)
 	for len(raw) > 0 && len(p.Entries) < limit {
 		at := bytes.LastIndexByte(raw, '\n')
-		if at < 0 && !whole && len(raw) < size {
+		if at < 0 && !startsAtLine && len(raw) < size {
 			break
 		}
 		var e Entry
@@ -156,10 +156,11 @@ func readLines(key [32]byte, raw []byte, whole bool, limit int) (p Page) {
 	return p
 }
 
-// Since calls each for every readable entry after offset, oldest first, with the offset of the
-// entry's end. It starts from the beginning if the log has become shorter than offset. each
-// must not write to the log.
-func (w Warden) Since(offset int64, each func(e Entry, end int64)) (damaged int, err error) {
+// Since calls visit for every readable entry after the given file offset, oldest first, with
+// the offset of the entry's end. It starts from the beginning if the log has become shorter
+// than the offset. visit must not write to the log. Since returns the number of unreadable
+// lines.
+func (w Warden) Since(offset int64, visit func(e Entry, end int64)) (damaged int, err error) {
 	auditLogMu.Lock()
 	defer auditLogMu.Unlock()
 	f, err := os.Open(w.home.Place(auditLogFile))
@@ -181,7 +182,7 @@ func (w Warden) Since(offset int64, each func(e Entry, end int64)) (damaged int,
 		p := readLines(key, text, true, 1)
 		damaged += p.Damaged
 		if len(p.Entries) > 0 {
-			each(p.Entries[0], offset+int64(len(text)))
+			visit(p.Entries[0], offset+int64(len(text)))
 		}
 		offset += int64(len(line))
 	}

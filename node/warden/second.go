@@ -22,11 +22,12 @@ var (
 const (
 	backupCodeCount = 10        // backup codes issued at setup
 	maxWrong        = 10        // consecutive wrong codes, with the right password, before only backup codes work
-	maxRuns         = 8         // command runs that are remembered
-	runLifetime     = time.Hour // how long one code authorises a command's run
+	maxRuns         = 8         // how many authorised command executions are remembered
+	runLifetime     = time.Hour // how long one code authorises one execution of a command
 )
 
-// A factor is the stored state of an admin's second factor.
+// A factor is the stored state of an admin's second factor: a TOTP secret that is shared with
+// an authenticator app, and backup codes. A time step is the 30-second period of one TOTP code.
 type factor struct {
 	Secret []byte     `cbor:"1,keyasint"`
 	Last   int64      `cbor:"2,keyasint"` // time step of the newest accepted code, by the app's clock
@@ -39,7 +40,7 @@ type factor struct {
 // A run is one execution of a command that has presented a valid code.
 type run struct {
 	Name [32]byte `cbor:"1,keyasint"` // hash of Caller.Run
-	At   int64    `cbor:"2,keyasint"`
+	At   int64    `cbor:"2,keyasint"` // when the code was presented, in Unix seconds
 }
 
 func hashOf(text string) [32]byte { return sha256.Sum256([]byte(text)) }
@@ -101,15 +102,15 @@ func (f *factor) consume(g typedCode, now time.Time) error {
 	return ErrSecond
 }
 
-// match looks for codes at time steps after the last accepted one. A single code must be near
-// the node's clock, with or without the recorded drift. Two consecutive codes are also searched
-// for from the last accepted step onwards, which does not depend on the node's clock (RFC 6238,
-// section 6).
+// match looks for the given codes at time steps after the last accepted one, and returns the
+// step of the last code. A single code must be near the node's clock, with or without the
+// recorded drift. For two consecutive codes, match also searches from the last accepted step
+// onwards, which works even if the node's clock is wrong (RFC 6238, section 6).
 func (f *factor) match(codes []uint32, now int64) (last int64, ok bool) {
 	if len(codes) == 0 {
 		return 0, false
 	}
-	early := int64(len(codes)) // the first of two is a step older
+	early := int64(len(codes)) // with two codes, the first is one step older than the current one
 	for _, at := range slices.Compact([]int64{now + f.Drift, now}) {
 		if last, ok = find(f.Secret, codes, max(at-early, f.Last+1), at+1); ok {
 			return last, true
@@ -154,10 +155,10 @@ func (w Warden) BeginSecond(network string) (secret, address string, err error) 
 	return secret, address, w.change(func(s *state) error { s.Pending = raw; return nil })
 }
 
-// ConfirmSecond completes 2FA setup if code matches the pending secret. The new factor replaces
-// any earlier one, and the backup codes are returned. theirs is the time on the app's device,
-// or zero if that is unknown.
-func (w Warden) ConfirmSecond(code string, theirs time.Time) (paper []string, err error) {
+// ConfirmSecond completes 2FA setup if the code matches the pending secret. The new factor
+// replaces any earlier one, and the backup codes are returned. appTime is the time on the
+// authenticator app's device, or zero if that is unknown.
+func (w Warden) ConfirmSecond(code string, appTime time.Time) (backupCodes []string, err error) {
 	err = w.change(func(s *state) error {
 		if s.Pending == nil {
 			return ErrNotBegun
@@ -165,8 +166,8 @@ func (w Warden) ConfirmSecond(code string, theirs time.Time) (paper []string, er
 		now := stepOf(w.now())
 		f := &factor{Secret: s.Pending, Last: now - resyncSteps}
 		codes := parseTypedCode(code).codes
-		if !theirs.IsZero() {
-			f.Drift, f.Last = stepOf(theirs)-now, min(f.Last, stepOf(theirs)-3)
+		if !appTime.IsZero() {
+			f.Drift, f.Last = stepOf(appTime)-now, min(f.Last, stepOf(appTime)-3)
 		}
 		last, ok := f.match(codes, now)
 		if !ok && len(codes) == 2 {
@@ -179,12 +180,12 @@ func (w Warden) ConfirmSecond(code string, theirs time.Time) (paper []string, er
 		for range backupCodeCount {
 			p := rand.Text()[:backupCodeSize]
 			f.Paper = append(f.Paper, hashOf(p))
-			paper = append(paper, p[:4]+"-"+p[4:8]+"-"+p[8:12]+"-"+p[12:])
+			backupCodes = append(backupCodes, p[:4]+"-"+p[4:8]+"-"+p[8:12]+"-"+p[12:])
 		}
 		s.Second, s.Pending = f, nil
 		return nil
 	})
-	return paper, err
+	return backupCodes, err
 }
 
 // EndSecond turns 2FA off. The caller must have decrypted the admin key.

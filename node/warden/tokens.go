@@ -35,11 +35,11 @@ var (
 // network. Only a token with a Scope can also use the admin key.
 type Token struct {
 	Label string   `cbor:"1,keyasint"`
-	Hash  [32]byte `cbor:"2,keyasint"`
-	Made  int64    `cbor:"3,keyasint"`
+	Hash  [32]byte `cbor:"2,keyasint"` // hash of the token's secret
+	Made  int64    `cbor:"3,keyasint"` // creation time, in Unix seconds
 	By    []byte   `cbor:"4,keyasint"` // certificate of the issuing admin, whose removal ends the token
 
-	Scope string `cbor:"5,keyasint,omitempty"`
+	Scope string `cbor:"5,keyasint,omitempty"` // the actions that the token may take with the admin key; "" if it is read-only
 	// Password is the admin password, encrypted under the token. A copy of the keys would be
 	// worse: it would outlive a password change, and retain keys that are later removed from
 	// the key file.
@@ -53,7 +53,7 @@ func (w Warden) NewToken(label string, by identity.Certificate) (string, error) 
 }
 
 // NewScopedToken creates a token that replaces the admin password and 2FA for actions in its
-// scope. The caller must have checked password.
+// scope. The caller must have verified the password.
 func (w Warden) NewScopedToken(label, scope string, password []byte, by identity.Certificate) (string, error) {
 	if err := Typed(password); err != nil {
 		return "", err
@@ -74,8 +74,9 @@ func (t Token) With(ctx context.Context, secret string) context.Context {
 	return context.WithValue(ctx, tokenContext{}, func() ([]byte, error) { return identity.Open(tokenKey(secret), t.Password, []byte(t.Scope)) })
 }
 
-// unlockByToken decrypts the keys with the password stored in a token. The given password must
-// be StandIn, so that a token cannot be used to guess the real one.
+// unlockByToken decrypts the admin keys with the password stored in a token. The password that
+// the caller gave must be the placeholder StandIn, so that a token cannot be used to guess the
+// real one.
 func unlockByToken(ctx context.Context, stored func() ([]byte, error), given, sealed, aad []byte) ([]byte, error) {
 	password, err := stored()
 	defer clear(password)

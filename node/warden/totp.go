@@ -16,7 +16,8 @@ const (
 	modulus = 1_000_000
 	period  = 30
 	// resyncSteps is how many time steps (400 days) are searched for two consecutive codes. A
-	// guess succeeds about once in a million, a third of the chance for a single code.
+	// guessed pair matches somewhere in that range about once in a million tries. That is a
+	// third of the chance of guessing a single code, which is accepted at three steps.
 	resyncSteps = 400 * 24 * 3600 / period
 )
 
@@ -39,12 +40,12 @@ func codesOf(secret []byte) func(step int64) uint32 {
 	return code
 }
 
-// find searches for one code, or two consecutive ones, starting at a step between from and to.
-// It returns the step of the last code.
-func find(secret []byte, codes []uint32, from, to int64) (last int64, ok bool) {
+// find searches for one code, or two consecutive ones, that begin at a time step from firstStep
+// to lastStep. It returns the step of the last code.
+func find(secret []byte, codes []uint32, firstStep, lastStep int64) (last int64, ok bool) {
 	code := codesOf(secret)
 	fips140.WithoutEnforcement(func() {
-		for step := from; step <= to && !ok; step++ {
+		for step := firstStep; step <= lastStep && !ok; step++ {
 			last = step + int64(len(codes)) - 1
 			ok = code(step) == codes[0] && (len(codes) == 1 || code(last) == codes[1])
 		}
@@ -57,8 +58,8 @@ const backupCodeSize = 16
 
 // A typedCode is the admin's input: one or two TOTP codes, or one backup code.
 type typedCode struct {
-	codes []uint32
-	paper string
+	codes []uint32 // the TOTP codes
+	paper string   // the backup code
 }
 
 // parseTypedCode parses text, ignoring spaces, hyphens, commas and case. The result is empty if

@@ -9,8 +9,8 @@
 //
 //   - 2FA protects access to the key, not its file. Anyone who can write the data directory and
 //     knows the password needs no code.
-//   - A code is valid once. A command that makes several requests names its run, and the code
-//     holds for that run.
+//   - A code is valid once. A command that makes several requests sends the same random ID
+//     (Caller.Run) with each, and one code authorises them all.
 //   - A wrong node clock never locks the admin out: two consecutive codes set the clock offset,
 //     and a backup code needs no clock.
 //   - An audit log failure stops no action: a revocation must not wait for a full disk.
@@ -58,7 +58,7 @@ type Warden struct {
 // Of returns the Warden of a data directory.
 func Of(h *home.Home) Warden { return Warden{h, time.Now} }
 
-// At returns a copy of w that uses the clock now.
+// At returns a copy of w that reads the time from the given function.
 func (w Warden) At(now func() time.Time) Warden { return Warden{w.home, now} }
 
 // The values of Entry.Via, which say where an action came from.
@@ -75,7 +75,8 @@ type Caller struct {
 	// Run is a random id of the running command. If it is empty, the code authorises this
 	// request only.
 	Run string
-	// Pass is the caller's admin session, if any. The right password fills an empty one.
+	// Pass is the caller's admin session, if any. If it is empty, Unlock stores the keys in it
+	// once the password has proved right.
 	Pass *Pass
 	// Act returns the audit log entry that Unlock writes. If it is nil, the caller writes the
 	// entry itself, with the action's outcome.
@@ -109,8 +110,8 @@ func CallerOf(ctx context.Context) Caller {
 // A Pass caches the decrypted admin keys for the duration of an admin session.
 type Pass struct {
 	mu         sync.Mutex
-	sealedHash [32]byte // hash of the encrypted keys that opened came from
-	opened     []byte
+	sealedHash [32]byte // hash of the encrypted keys, to detect a change of the key file
+	opened     []byte   // the decrypted keys
 	wiped      bool
 }
 
@@ -192,8 +193,9 @@ func Resealed(ctx context.Context, sealed, opened []byte) {
 	}
 }
 
-// Refusal returns the audit log's code for a result of Unlock, which is empty for success.
-// judged is false if err is no verdict on a password or code.
+// Refusal returns the audit log's code for a result of Unlock; the code is empty for success.
+// The second result is false if err says nothing about whether the password or 2FA code was
+// right.
 func Refusal(err error) (code string, judged bool) {
 	switch {
 	case err == nil:
