@@ -3,9 +3,9 @@ package feed
 import "encoding/binary"
 
 // A beacon is the datagram with which nodes coordinate when several of them bridge one group to
-// one LAN. A node sends a claim, the digest of an event, to tell the others that it has
-// forwarded that event. A beacon consists of 8-byte big-endian numbers, which reveal nothing
-// without the group's id:
+// one LAN. A node sends a claim, the digest (64-bit hash) of an event, to tell the others that
+// it has forwarded that event. A beacon consists of 8-byte big-endian numbers, which reveal
+// nothing without the group's id:
 //
 //	group, node, flags<<32 | number of claims, the claims, then pairs of device and user
 type beacon struct {

@@ -25,7 +25,7 @@ import (
 	"outrider/atak/stream"
 )
 
-// A Node gives feeds access to the bridge.
+// A Node gives feeds access to the node's TAK bridge, which serves the TAK clients.
 type Node interface {
 	// Gateway opens a group as the node's gateway user, in whose name feeds without a
 	// certificate send. The callback "hear", if not nil, is called with the group's events and
@@ -47,7 +47,8 @@ type Node interface {
 // duplicate.
 type Asker func(device string, e *cot.Event) (has bool, chatID string)
 
-// ChatID returns an id for a text of the network that is the same on all nodes.
+// ChatID returns an id for a text message that a user of the network sent. Every node computes
+// the same id.
 func ChatID(from string, sent time.Time, text string) string {
 	return strconv.FormatUint(uint64(digestOf(from, strconv.FormatInt(sent.Unix(), 10), text)), 16)
 }
@@ -55,13 +56,13 @@ func ChatID(from string, sent time.Time, text string) string {
 // A Group is one user's access to one group or room. Every call fails while the user cannot be
 // unlocked or may not write there.
 type Group interface {
-	// Look returns the group's id, which is the same on all nodes, and whether a policy lets its
-	// content leave unencrypted.
+	// Look returns the group's id, which is the same on all nodes, and whether a policy lets
+	// the group's content leave the network unencrypted.
 	Look(context.Context) (id string, clear bool, err error)
 	// Show sends an event to the members' clients at this node, without storing it.
 	Show(context.Context, cot.Event) error
 	// Share sends an object to the group through the mesh, and Say sends a text. Both return
-	// when it is durable. The parameter "once" is an idempotency key.
+	// when the message is stored durably. The parameter "once" is an idempotency key.
 	Share(context.Context, cot.Event) error
 	Say(ctx context.Context, text, once string) error
 	// Reason returns the reason under which an error from these methods is counted.
@@ -81,14 +82,14 @@ type Word struct {
 type Feed struct {
 	Spec
 	Node   Node
-	TLS    *tls.Config // the bridge's, which requires a client certificate
+	TLS    *tls.Config // the TAK bridge's configuration, which requires a client certificate
 	Dir    string      // base directory for relative paths
 	Pins   string      // directory for the servers' pinned keys; empty means Dir
 	Losses *stream.Losses
 	Log    *slog.Logger
 
 	mu    sync.Mutex
-	fault string
+	fault string // see Fault
 }
 
 // lookTime is how often a feed checks that it can use its group.

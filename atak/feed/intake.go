@@ -20,7 +20,7 @@ import (
 
 const (
 	memoryTime   = 10 * time.Minute // how long duplicates are recognised
-	alertTime    = 30 * time.Second // after this, a repeated alert counts as a new version
+	alertTime    = 30 * time.Second // an alert that is repeated in a later interval of this length counts as a new version
 	leastSpan    = 75 * time.Second // minimum validity of a track sent into the mesh
 	maxMeshSpan  = 30 * time.Minute // upper limit when a track's validity is extended to cover its wait in the queue
 	meshBurst    = 10
@@ -38,8 +38,11 @@ var errNotClear = errors.New("nothing leaves: no policy names the group; an admi
 // only.
 type intake struct {
 	*Feed
-	group                         Group
-	localLane, meshLane, chatLane *lane // to this node's clients; into the mesh, at a lower rate; chats and alerts. meshLane is nil for a feed that stays at this node.
+	group Group
+	// localLane leads to this node's clients. meshLane leads into the mesh, at a lower rate,
+	// and is nil for a feed that stays at this node. chatLane carries chats and alerts to the
+	// group.
+	localLane, meshLane, chatLane *lane
 
 	mu   sync.Mutex
 	last memory[digest, digest] // the last version of each uid
@@ -107,7 +110,8 @@ func (in *intake) refuse(j job, reason stream.Reason, why string) {
 	}
 }
 
-// thinned counts an event that was dropped before its turn for the mesh, and tells its sender.
+// thinned counts an event that was dropped while it waited to be sent into the mesh, and tells
+// its sender.
 func (in *intake) thinned(j job) {
 	in.Losses.Add(kindOf(&j.Event), stream.Thinned, 1)
 	if j.tell != nil {
@@ -208,7 +212,8 @@ func (in *intake) carry(j job) {
 	}
 }
 
-// fromANode reports whether an event has the flow tag of an Outrider node, and so has left the
+// fromANode reports whether an event has the flow tag of an Outrider node. A flow tag is the
+// mark that a CoT server adds to the events that it forwards, so such an event has left the
 // network before.
 func fromANode(e *cot.Event) bool {
 	tags := e.Find("_flow-tags_")
@@ -217,6 +222,7 @@ func fromANode(e *cot.Event) bool {
 
 func isOurTag(a cot.Attr) bool { return strings.HasPrefix(a.Name, ourTag) }
 
+// toAll reports whether a chat is addressed to everybody.
 func toAll(e *cot.Event) bool {
 	chat := e.Find("__chat")
 	room := cmp.Or(chat.Attr("id"), chat.Attr("chatroom"))
@@ -253,8 +259,8 @@ func digestOf(parts ...string) digest {
 	return digest(binary.BigEndian.Uint64(sum[:]))
 }
 
-// versionOf returns a digest that is equal, on every node, for events that give the same state of
-// the same uid.
+// versionOf returns a digest that identifies one state of one uid. Every node computes the same
+// digest.
 func versionOf(e *cot.Event) digest {
 	switch {
 	case e.Type == chatType, e.Type == deletion, e.Type == cancelType:

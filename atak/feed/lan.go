@@ -52,19 +52,24 @@ type lan struct {
 	self digest // this node's random number, which decides its rank
 	wake chan struct{}
 
-	mu        sync.Mutex
-	id        string // the group's id; empty while the node cannot write there
-	peers     map[digest]peer
-	claimed   memory[digest, struct{}]   // events that other nodes have claimed
-	claims    []dated[digest]            // this node's recent claims
-	present   memory[digest, struct{}]   // devices on the LAN
-	deviceAt  memory[netip.Addr, string] // the device at each address
-	clients   map[digest]dated[digest]   // devices on the LAN that are a client of some node, with their user
-	own       [][2]digest                // the entries of "clients" that are clients of this node
-	said      memory[digest, int]        // counts the chats that those devices sent on the LAN, which will also arrive from the group and must not be exported
-	held      []held
+	mu         sync.Mutex
+	id         string // the group's id; empty while the node cannot write there
+	peers      map[digest]peer
+	claimed    memory[digest, struct{}]   // events that other nodes have claimed
+	claims     []dated[digest]            // this node's recent claims
+	present    memory[digest, struct{}]   // devices on the LAN
+	deviceAt   memory[netip.Addr, string] // the device at each address
+	clients    map[digest]dated[digest]   // devices on the LAN that are a client of some node, with their user
+	ownClients [][2]digest                // the entries of "clients" that are clients of this node
+	// chatsOnLAN counts, by user and text, the chats that the devices in "clients" have
+	// multicast. Such a device also sends each chat to its node, so the chat comes back from
+	// the group. That copy decrements the count and is not exported.
+	chatsOnLAN memory[digest, int]
+	// events that wait for a decision
+	held []held
+	// their total size
 	heldBytes int
-	urgent    bool // a beacon is due
+	beaconDue bool // a beacon is due
 }
 
 // A peer is another node that bridges the same group and LAN.
@@ -79,20 +84,21 @@ type held struct {
 	fromLAN bool   // it came from the LAN, not from the group
 	from    string // the device or the user that sent it
 	due     time.Time
-	settled bool // it has passed the duplicate check, and now waits for a higher-ranked node's claim
+	settled bool // the event needs forwarding, and now waits for a higher-ranked node's claim
 }
 
 func (f *Feed) newLAN(send func(netip.AddrPort, []byte) error) *lan {
 	l := &lan{send: send, self: digest(rand.Uint64()), wake: make(chan struct{}, 1), peers: make(map[digest]peer), clients: make(map[digest]dated[digest])}
 	l.claimed.lifetime = memoryTime
-	l.said.lifetime = memoryTime
+	l.chatsOnLAN.lifetime = memoryTime
 	l.present.lifetime = deviceTime
 	l.deviceAt.lifetime = deviceTime
 	l.outlet = f.newOutlet(func(w Word) { l.hold(held{job: job{Event: w.Event, group: w.Group, size: 1 << 10}, from: w.From}) })
 	return l
 }
 
-// groupDigest hashes a name with the group's id, so that only those who know the id can check it.
+// groupDigest hashes a name with the group's id, so that only those who know the id can check
+// the hash.
 func (l *lan) groupDigest(name string) digest { return digestOf(l.id, name) }
 
 func (l *lan) run(ctx context.Context) {
@@ -139,7 +145,7 @@ func (l *lan) run(ctx context.Context) {
 
 // requestBeacon makes the loop in run send a beacon soon. The caller holds mu.
 func (l *lan) requestBeacon() {
-	l.urgent = true
+	l.beaconDue = true
 	l.wakeLoop()
 }
 
@@ -175,7 +181,8 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	if !ok {
 		return
 	}
-	itself := stream.IsPosition(&j.Event) && j.Find("contact").Attr("endpoint") != ""
+	// Only a device's report of its own position has an endpoint, the device's address.
+	isOwnPosition := stream.IsPosition(&j.Event) && j.Find("contact").Attr("endpoint") != ""
 	if !l.admit(&j) {
 		return
 	}
@@ -183,7 +190,7 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	l.mu.Lock()
 	device, _ := l.deviceAt.get(from.AddrPort().Addr())
 	switch {
-	case itself:
+	case isOwnPosition:
 		device = j.UID
 		l.deviceAt.set(from.AddrPort().Addr(), device)
 	case j.Type == chatType && j.Find("link").Attr("uid") != "":
@@ -204,7 +211,7 @@ func (l *lan) hold(h held) {
 	defer l.mu.Unlock()
 	limit := 1
 	if !stream.IsPosition(&h.Event) {
-		limit = 2 // positions leave room for the rest
+		limit = 2 // other events get twice the limit, so that positions cannot crowd them out
 	}
 	if len(l.held) >= limit*maxHeld || l.heldBytes >= limit*maxBytes {
 		l.Losses.Add(kindOf(&h.Event), stream.Full, 1)
@@ -238,6 +245,7 @@ func (l *lan) beacon(raw []byte, from *net.UDPAddr) {
 	l.noteClients(b.devices)
 }
 
+// noteClients records pairs of device and user in l.clients. The caller holds mu.
 func (l *lan) noteClients(pairs [][2]digest) {
 	for _, pair := range pairs {
 		if _, known := l.clients[pair[0]]; known || len(l.clients) < maxPeers*maxDevices {
@@ -265,13 +273,13 @@ func (l *lan) step() (wait time.Duration, waits bool) {
 	now := time.Now()
 	maps.DeleteFunc(l.peers, func(_ digest, p peer) bool { return now.Sub(p.heard) > peerTime })
 	maps.DeleteFunc(l.clients, func(_ digest, user dated[digest]) bool { return now.Sub(user.at) > peerTime })
-	l.own = l.own[:0]
+	l.ownClients = l.ownClients[:0]
 	for device, user := range devices {
-		if l.present.has(digestOf(device)) && len(l.own) < maxDevices {
-			l.own = append(l.own, [2]digest{l.groupDigest(device), l.groupDigest(user)})
+		if l.present.has(digestOf(device)) && len(l.ownClients) < maxDevices {
+			l.ownClients = append(l.ownClients, [2]digest{l.groupDigest(device), l.groupDigest(user)})
 		}
 	}
-	l.noteClients(l.own)
+	l.noteClients(l.ownClients)
 	kept := l.held[:0]
 	for _, h := range l.held {
 		l.heldBytes -= h.size
@@ -295,14 +303,14 @@ func (l *lan) step() (wait time.Duration, waits bool) {
 
 // beacons returns the beacons to send now. Recent claims are repeated, because a datagram may be lost.
 func (l *lan) beacons() (out [][]byte) {
-	if !l.urgent || l.id == "" {
+	if !l.beaconDue || l.id == "" {
 		return nil
 	}
-	l.urgent = false
+	l.beaconDue = false
 	l.claims = slices.DeleteFunc(l.claims, func(c dated[digest]) bool { return time.Since(c.at) > holdTime })
 	l.claims = l.claims[max(0, len(l.claims)-8*maxClaims):]
 	for rest := l.claims; len(rest) > 0 || len(out) == 0; {
-		b := beacon{group: l.groupDigest(""), node: l.self, out: l.Out, devices: l.own}
+		b := beacon{group: l.groupDigest(""), node: l.self, out: l.Out, devices: l.ownClients}
 		for ; len(rest) > 0 && len(b.claims) < maxClaims; rest = rest[1:] {
 			b.claims = append(b.claims, rest[0].value)
 		}
@@ -318,7 +326,9 @@ func (l *lan) decide(h *held) (longer bool) {
 	}
 	position, rank := stream.IsPosition(&h.Event), l.rank(h.fromLAN)
 	switch {
-	case position && rank > 0, l.claimed.has(l.claimOf(&h.Event, h.fromLAN)) && (rank > 0 || !isAlert(&h.Event)): // an alert may be raised anew
+	// Only the first node forwards positions. A claimed event is dropped too, with one exception:
+	// the first node ignores claims for alerts, because the same alert may have been raised again.
+	case position && rank > 0, l.claimed.has(l.claimOf(&h.Event, h.fromLAN)) && (rank > 0 || !isAlert(&h.Event)):
 		return false
 	case !h.settled && rank > 0:
 		h.settled, h.due = true, h.due.Add(time.Duration(rank)*holdTime)
@@ -332,6 +342,7 @@ func (l *lan) decide(h *held) (longer bool) {
 	return false
 }
 
+// claimOf returns the digest by which a beacon names an event and its direction.
 func (l *lan) claimOf(e *cot.Event, inbound bool) digest {
 	return l.groupDigest(strconv.FormatBool(inbound) + strconv.FormatUint(uint64(versionOf(e)), 16))
 }
@@ -344,16 +355,16 @@ func (l *lan) claim(e *cot.Event, inbound bool) {
 	}
 }
 
-// needsForwarding reports whether an event needs forwarding at all. It does not if its destination, the
-// group or the LAN, has the event already. An event from the LAN that needs forwarding is also
-// shown to this node's clients at once.
+// needsForwarding reports whether an event's destination, the group or the LAN, still lacks the
+// event. If the event came from the LAN and the group lacks it, needsForwarding also shows it
+// to this node's clients at once.
 func (l *lan) needsForwarding(h *held) bool {
 	if h.fromLAN {
 		user, client := l.clients[l.groupDigest(h.from)]
 		if client && h.Type == chatType {
 			key := user.value ^ digestOf(textOf(&h.Event))
-			n, _ := l.said.get(key)
-			l.said.set(key, n+1)
+			n, _ := l.chatsOnLAN.get(key)
+			l.chatsOnLAN.set(key, n+1)
 		}
 		if !client {
 			l.show(h.job)
@@ -368,8 +379,8 @@ func (l *lan) needsForwarding(h *held) bool {
 	user := l.groupDigest(h.from)
 	if h.Type == chatType {
 		key := user ^ digestOf(textOf(&h.Event))
-		n, _ := l.said.get(key)
-		l.said.set(key, max(0, n-1))
+		n, _ := l.chatsOnLAN.get(key)
+		l.chatsOnLAN.set(key, max(0, n-1))
 		return n == 0
 	}
 	if !strings.HasPrefix(h.UID, h.from) {
@@ -383,8 +394,12 @@ func (l *lan) needsForwarding(h *held) bool {
 	return true
 }
 
-// hasHeard is the LAN's Asker: it reports whether a device has already received an event from
-// the LAN. For a chat it returns only the id under which the device may have received it.
+// hasHeard reports whether a device has already received an event directly from the LAN. The
+// node calls it before sending an event to a client, to avoid duplicates.
+//
+// For a chat, the result "has" is always false, because the datagram may have been lost.
+// Instead, chatID, if not empty, is the id under which the device may have received the chat.
+// The device recognises a duplicate by that id.
 func (l *lan) hasHeard(device string, e *cot.Event) (has bool, chatID string) {
 	l.mu.Lock()
 	present := device != "" && l.present.has(digestOf(device))

@@ -37,9 +37,11 @@ type lane struct {
 
 	mu      sync.Mutex
 	order   []string // uids of one-off events, then those of positions and other repeated events
-	oneOffs int      // number of one-off events in order
-	by      map[string]job
-	bytes   int
+	oneOffs int      // number of one-off events at the start of the slice "order"
+	// the waiting jobs, by uid
+	by map[string]job
+	// their total size
+	bytes int
 }
 
 func newLane(every time.Duration, burst int) *lane {
@@ -106,7 +108,8 @@ func (l *lane) round() time.Duration {
 func (l *lane) run(ctx context.Context, handle func(job)) {
 	limiter := rate.NewLimiter(rate.Every(l.period), l.burst)
 	for ctx.Err() == nil {
-		// Wait without taking a token: the job is chosen afterwards, and may need none.
+		// Wait for a token of the rate limiter without taking it. The job is chosen after the
+		// wait, and an obsolete job uses no token.
 		if wait := time.Duration((1 - limiter.Tokens()) * float64(l.period)); wait > 0 {
 			select {
 			case <-time.After(wait):
@@ -152,6 +155,7 @@ type dated[V any] struct {
 	at    time.Time
 }
 
+// generation is the most entries in one generation of a memory.
 const generation = 2 * MaxTracks
 
 func (m *memory[K, V]) set(k K, v V) {

@@ -26,7 +26,8 @@ const (
 	lingerTime     = 5 * time.Second // extra time for a closed connection's last event to be forwarded
 )
 
-// listen serves a feed whose senders connect to the node.
+// listen serves a feed whose senders connect to the node. Their events go into an intake, which
+// queues them for the feed's group.
 func (f *Feed) listen(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -71,9 +72,9 @@ func (f *Feed) listen(ctx context.Context) error {
 	})
 }
 
-// datagrams serves UDP. Only a sender on this machine is told of refusals. Any other source
-// address may be forged, and a notice is larger than the datagram that caused it, so the node
-// could be used to flood a third party with unencrypted notices.
+// datagrams serves UDP. Only a sender on this machine is told when its event is refused. Any
+// other source address may be forged, and a notice is larger than the datagram that caused it,
+// so the node could be used to flood a third party with unencrypted notices.
 func (in *intake) datagrams(conn net.PacketConn) error {
 	refrain := stream.NewRefrain()
 	for buf := make([]byte, maxEvent); ; {
@@ -173,7 +174,7 @@ type holders struct {
 	by map[string]*holder // by serial number
 }
 
-// A holder is the intake of one certificate.
+// A holder is the intake of one client certificate, with a count of its connections.
 type holder struct {
 	*intake
 	conns  int         // open connections

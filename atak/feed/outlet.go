@@ -12,15 +12,16 @@ import (
 
 const repeatTime = 5 * time.Second // time between repetitions of an alert; clients drop an alert that is not repeated
 
-// An outlet is the export side of a two-way feed. It remembers imported events, so that they are
-// not exported again when they come back from the group.
+// An outlet is the export side of a two-way feed, and embeds the import side, the intake. It
+// remembers imported events, so that they are not exported again when they come back from the
+// group.
 type outlet struct {
 	*intake
 	out *lane // rate-limited queue of events to export
 
 	mu     sync.Mutex
 	heard  memory[digest, heard]  // imported events, by uid
-	quotes memory[digest, string] // the ids of imported chats, by the text that the group gets
+	quotes memory[digest, string] // the ids of imported chats, by the text under which each was sent to the group
 	sent   memory[digest, digest] // the last exported version of each uid
 	alerts map[string]job         // active alerts, to be repeated
 }
@@ -32,8 +33,8 @@ type heard struct {
 	deleted bool
 }
 
-// newOutlet opens the gateway's group. onEvent is called with each of the group's events that a
-// policy allows to be exported.
+// newOutlet opens the feed's group as the node's gateway user. onEvent is called with each of
+// the group's events that a policy allows to be exported.
 func (f *Feed) newOutlet(onEvent func(Word)) *outlet {
 	o := &outlet{out: newLane(time.Second/time.Duration(f.Rate), f.Rate), alerts: make(map[string]job)}
 	o.heard.lifetime = memoryTime
@@ -136,8 +137,8 @@ func (o *outlet) mayExport(ctx context.Context, j job) bool {
 	return false
 }
 
-// tagged returns an event with the flow tag by which every node recognises an export, and without
-// the tags that identify individual nodes.
+// tagged returns an event with the flow tag (CoT's mark of a forwarding server) by which every
+// node recognises an export. It removes the flow tags that identify individual nodes.
 func tagged(e cot.Event) cot.Event {
 	tags := cot.E("_flow-tags_")
 	if old := e.Find(tags.Name); old != nil {

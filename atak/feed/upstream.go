@@ -28,8 +28,8 @@ const (
 	dialTime   = 20 * time.Second
 )
 
-// upstream runs the feed as a client of another TAK server. Exports wait in memory while the server
-// is unreachable.
+// upstream runs the feed as a client of another TAK server. The feed's outlet imports and
+// exports the events. Exports wait in memory while the server is unreachable.
 func (f *Feed) upstream(ctx context.Context) {
 	var o *outlet
 	o = f.newOutlet(func(w Word) {
