@@ -11,8 +11,8 @@ import (
 // An epoch (a conversation's key period) starts with a signed operation, an Op. If the epoch's
 // members belong to two federated networks, the operation carries a border: an ID derived from
 // both networks' IDs. The border replaces the network ID in every hash on which all members
-// must agree. A wrap (the epoch's secret, encrypted for one device) and a prekey stay bound to
-// their own device's network.
+// must agree. Two things still use the ID of their own device's network: a prekey (a device's
+// published encryption key), and a wrap (the epoch's secret, encrypted for one device).
 
 // A BorderFunc decides whether an epoch with these members is allowed for the given border. A
 // zero border means an epoch within one network.

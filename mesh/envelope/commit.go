@@ -7,11 +7,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The issuer of an epoch (a conversation's key period) encrypts its secret separately for each
-// member, in a wrap. A modified program could give the archive's reader a different secret, so
-// that the reader is listed as a member but can decrypt nothing. To prevent that, the epoch's
-// operation, which the issuer signs and all members receive, contains a hash of the secret. A
-// device whose wrap holds another secret then has the issuer's signature on both, as proof.
+// The issuer of an epoch (a conversation's key period) encrypts the epoch's secret separately
+// for each member. Each such copy is called a wrap. One member may be the archive's reader, the
+// device that receives messages for the compliance archive. A modified program could give that
+// reader a different secret, so that it is listed as a member but can decrypt nothing.
+//
+// To prevent that, the signed operation that starts the epoch contains a hash of the secret,
+// the commitment. All members receive that operation. If a device's wrap holds another secret,
+// the device can prove it, because the issuer has signed both the commitment and the wrap.
 
 // commitment returns the hash of an epoch's secret, for Op.Commit.
 func commitment(wrapped key) [32]byte { return identity.Hash(identity.LabelEpochCommit, wrapped[:]) }

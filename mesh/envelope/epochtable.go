@@ -22,7 +22,7 @@ type epochTable struct {
 	later         map[EpochID]bool            // stored by a later release and not loaded; see skipUnsupported
 	tags          map[identity.Tag]*epoch     // by the address of each day's bundles
 	conversations map[ConversationID][]*epoch // oldest first
-	once          map[EpochID]bool            // epochs that were started with single-use reply keys only
+	once          map[EpochID]bool            // epochs that were started only with single-use reply keys, in place of published prekeys
 	rolledBack    bool                        // see Keyring.RolledBack
 	startOverAge  int64                       // the keyring's age (its own clock) at the last StartOver; 0 if never
 }
@@ -45,15 +45,16 @@ type epoch struct {
 	pending    bool   // started on this device, and not yet used for a message
 	refresh    bool   // must be replaced regardless of its age
 
-	most        int             // the most messages that any one device has sent or received in it since loading
+	most        int             // the most messages that any one device has sent or received in this epoch since loading
 	tag, header key             // keys for bundle tags and for message headers
 	members     map[int]*chains // each member's key chains, by slot; filled on demand
-	out         [2]block        // reserved indexes of the message chain and the live-position chain
-	used        [2]used         // the recorded high-water marks of the same chains
+	out         [2]block        // the indexes reserved for sending, in this device's message chain and its live-position chain
+	used        [2]used         // for the same two chains, the stored limits below which indexes may have been used
 }
 
 func (e *epoch) binding() binding { return binding{e.hash, e.header} }
 
+// member returns the key chains of the member in a slot, and creates their entry on first use.
 func (e *epoch) member(slot int) *chains {
 	c := e.members[slot]
 	if c == nil {
@@ -148,7 +149,7 @@ func (t *epochTable) records() iter.Seq2[string, []byte] {
 	}
 }
 
-// read decodes an epoch's record and fetches its keys from the vault.
+// read decodes an epoch's record and fetches its keys from the vault, the store for erasable secrets.
 func (t *epochTable) read(value []byte) (*epoch, error) {
 	if v := recordVersion(value); v > epochVersion {
 		return nil, fmt.Errorf("envelope: record of epoch of version %d: %w", v, ErrUnsupported)
@@ -227,7 +228,8 @@ func (t *epochTable) chains() iter.Seq[*chains] {
 	}
 }
 
-// loadGaps loads the records of skipped message keys, and deletes those whose epoch is gone.
+// loadGaps loads the records of gaps (the keys of messages that were skipped and may still
+// arrive), and deletes those whose epoch is gone.
 func (t *epochTable) loadGaps() error {
 	var gone []string
 	for name, value := range t.rec.Records(gapsPrefix) {

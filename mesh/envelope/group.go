@@ -24,7 +24,8 @@ type GroupFunc func(group identity.Conversation, issuer identity.UserID, members
 const groupPrefix = "group/"
 
 // GroupConversation returns the conversation ID of a group. It cannot collide with that of a
-// direct conversation: a kind has at most 15 bytes, so the hash input is shorter.
+// direct conversation: the group's Kind has at most 15 bytes, so the input of this hash is
+// always shorter than the input for a direct conversation.
 func GroupConversation(network identity.NetworkID, group identity.Conversation) ConversationID {
 	h := identity.Hash(identity.LabelConversation, network[:], group.ID[:], []byte(group.Kind))
 	return ConversationID(h[:16])
@@ -90,7 +91,7 @@ func (s *Self) permitGroup(e *epoch) error {
 	return nil
 }
 
-// conversationOf returns the operation of a new epoch, with its kind and conversation set.
+// conversationOf returns the operation that starts a new epoch, with its kind and conversation set.
 func (s *Self) conversationOf(r roster, opts EpochOptions) (op Op, err error) {
 	group := opts.Group
 	op.Border = opts.Border

@@ -18,7 +18,7 @@ import (
 // MaxSigners is the most devices that sign one joint message.
 const MaxSigners = format.MaxSigners
 
-// jointAt is the reserved sender slot and index that mark a joint message.
+// jointAt is the position (sender's slot and message index) that is reserved to mark a joint message.
 var jointAt = position{slot: 0xffff}
 
 // A Signature is a member's slot (its index in the epoch's member list, 2 bytes), followed by

@@ -10,11 +10,13 @@ import (
 // This file implements broadcast encryption by the complete subtree method of Naor, Naor and
 // Lotspiech, so that a large group can remove members cheaply.
 //
-// A device that starts a large epoch (key period) from prekeys alone is the dealer. It builds a
-// binary tree whose leaves are the slots, the positions in the epoch's roster (member list),
-// and deals a key for each branch (tree node). Each device gets the keys on the path from its
-// leaf to the root. A secret that is encrypted under the siblings of some devices' paths
-// reaches all other devices: excluding one of 500 takes nine encryptions.
+// A large group's epoch (key period) can start cold, which means that its secret is encrypted
+// to each device's prekey. The device that does so is the dealer. It builds a binary tree whose
+// leaves are the slots, the positions in the epoch's roster (member list), and deals a key for
+// each branch (tree node). Each device gets the keys on the path from its leaf to the root. To
+// exclude some devices, a later secret is encrypted under the keys of the branches that hang
+// off those devices' paths. All other devices can decrypt it. Excluding one of 500 takes nine
+// encryptions.
 //
 // The dealer has the master key of the whole tree, and so do the devices that it names as
 // holders. The tree cannot exclude any of them.
@@ -102,7 +104,7 @@ func branchAAD(dealt opHash, next EpochID) []byte {
 	return slices.Concat(identity.LabelTreeBranch.Prefix(), dealt[:], next[:])
 }
 
-// sealUnder encrypts the next epoch's secret for the included slots of e.
+// sealUnder encrypts the next epoch's secret, the parameter "wrapped", for the included slots of e.
 func (e *epoch) sealUnder(tree key, included []bool, next EpochID, wrapped key) (seals []byte) {
 	for _, b := range cover(included) {
 		seals = tree.ofBranch(b).seal(append(seals, b.bytes()...), wrapped[:], branchAAD(e.hash, next))

@@ -9,15 +9,24 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file starts an epoch (key period) of a large group. To save bytes, the roster (member
-// list) is not sent to each device separately, and the secret reaches each device by the
-// cheapest transport:
-//   - in a step, a single message in an earlier epoch of the group;
+// This file starts an epoch (key period) of a large group. An epoch is defined by an operation,
+// a record that the starting device signs, and by a roster (member list). Together they are
+// called the opening. To save bytes, the opening is not sent to each device separately, and the
+// epoch's secret reaches each device in the cheapest of three ways:
+//   - in a step, a single message to the whole group, sent in an earlier epoch;
 //   - warm, as a message in an existing direct conversation;
 //   - cold, in a wrap, which encrypts the secret to the device's prekey.
 //
-// A cold start for all members also deals (distributes) a key tree, with which a later step can
-// exclude members. See LARGE.md.
+// A cold start for all members also deals (distributes) a key tree: a set of keys with which a
+// later message can be encrypted for any subset of the members.
+//
+// A step carries the secret in one of three forms:
+//   - TransportParent: as it is, if no member of the earlier epoch has been removed;
+//   - TransportSubtree: encrypted under keys of the key tree that the removed members lack;
+//   - TransportPairs: as a list of pairs. A pair is the secret, encrypted with the next message
+//     key of this device's direct conversation with a remaining member.
+//
+// See LARGE.md.
 
 // LargeOptions configures the start of a large group's epoch.
 type LargeOptions struct {
@@ -25,8 +34,8 @@ type LargeOptions struct {
 	// Holders are the users who may remove members. If a key tree is dealt, their devices get
 	// its master key.
 	Holders []identity.UserID
-	// Warm maps devices to the epoch in which the caller currently writes to them directly. All
-	// members of such an epoch must be among the recipients.
+	// Warm maps a device to the current epoch of the caller's direct conversation with that
+	// device. Every member of that direct epoch must be a recipient of the new epoch too.
 	Warm map[identity.DeviceID]EpochID
 }
 
@@ -35,8 +44,8 @@ type Start struct {
 	ID        EpochID
 	Transport Transport
 	Wraps     []Wrap
-	// Step is the body of a TypeStart message, or nil. Seal it in the earlier epoch that the
-	// field In names.
+	// Step is the body of the step, a TypeStart message to the group, or nil if there is no
+	// step. Seal it in the earlier epoch that the field In names.
 	Step []byte
 	In   EpochID
 	// Secret is the body of a TypeStart message to send directly to each device in Warm.
@@ -47,7 +56,8 @@ type Start struct {
 	Opening *Wrap
 }
 
-// maxWrapsWithRoster is the most wraps that carry the roster themselves, without an opening.
+// maxWrapsWithRoster is the most wraps for which the roster is put into each wrap. With more, a
+// separate opening is sent.
 const maxWrapsWithRoster = 2
 
 // A plan records how an epoch's secret reaches each device.
@@ -56,8 +66,8 @@ type plan struct {
 	from      *epoch              // the earlier epoch in which the step is sealed, or nil
 	tree      key                 // master key of that epoch's key tree, or of the newly dealt tree
 	aged      time.Duration       // age of the key material that the new epoch inherits
-	direct    []*epoch            // direct epochs whose chain keys encrypt the secret in the step
-	pairs     []byte              // the secret, encrypted with those chain keys by sealPairs
+	direct    []*epoch            // for TransportPairs: the epochs of the direct conversations that each get a pair
+	pairs     []byte              // for TransportPairs: the encoded pairs
 	warm      []identity.DeviceID // devices that get the secret in a direct message
 	cold      []Recipient         // devices that get a wrap
 }
@@ -102,6 +112,7 @@ func (k *Keyring) StartLarge(to []Recipient, opts LargeOptions) (Start, error) {
 	return out, k.begin(s, p.tree[:])
 }
 
+// prepareLarge plans the transports, and creates the new epoch's operation and secret.
 func (k *Keyring) prepareLarge(to []Recipient, opts LargeOptions) (*starting, *plan, error) {
 	if opts.Group.Kind == identity.Direct || len(to) < 2 {
 		return nil, nil, fmt.Errorf("envelope: start epoch: no large group: %w", ErrMalformed)
@@ -133,8 +144,8 @@ func (k *Keyring) prepareLarge(to []Recipient, opts LargeOptions) (*starting, *p
 	return s, p, err
 }
 
-// plan chooses the cheapest transports. An epoch that is due for refresh is followed by a cold
-// start, so that leaked keys are useless after RefreshAge.
+// plan chooses the cheapest transports. If the group's newest epoch is due for a refresh of its
+// keys, plan chooses a cold start, so that leaked keys are useless after RefreshAge.
 func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map[identity.DeviceID]EpochID) *plan {
 	cold := &plan{transport: TransportCold, cold: to}
 	newest := t.newest(c)
@@ -174,8 +185,8 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 }
 
 // usableTree returns the newest epoch with a key tree, and the tree's master key. It returns
-// nil unless this device has that key and every other device with that key is still in the new
-// roster.
+// nil if this device lacks the master key, if another device that has it is not in the new
+// roster, or if that epoch is too old or must be replaced.
 func (t *epochTable) usableTree(c ConversationID, ros roster) (*epoch, key) {
 	for _, e := range slices.Backward(t.conversations[c]) {
 		if e.pending || !e.op.dealt() {
@@ -234,7 +245,9 @@ func (s *starting) opening(padding Padding, opts EpochOptions) (w *Wrap, err err
 	return w, err
 }
 
-// wrapEach seals the wraps and signs each separately, which is shorter than adding a Merkle path.
+// wrapEach seals the wraps and signs each one separately. StartEpoch instead signs the root of
+// a Merkle tree over all wraps, and adds a Merkle path to each wrap. In a large group, that
+// path would make each wrap longer.
 func (s *starting) wrapEach(k *Keyring, tree key, separateOpening bool) (wraps []Wrap, err error) {
 	f := frame{Op: s.opRaw, Leaves: 1}
 	if !separateOpening {

@@ -6,9 +6,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// weight returns how much of a conversation's quota of maxGroupEpochs an epoch (key period)
-// uses. Epochs of large groups and of small rosters cost 1. Other group epochs keep many key
-// chains in the vault, and cost as much as a direct epoch.
+// weight returns the cost of an epoch (key period) against its conversation's quota,
+// maxGroupEpochs. An epoch of a large group, or of a group with few devices, costs 1. Other
+// group epochs keep many key chains in the vault (the store for erasable secrets), and cost as
+// much as an epoch of a direct conversation.
 func weight(op Op, ros roster) int {
 	if op.Kind == OpLarge || op.Kind == OpGroup && len(ros) <= maxDirect {
 		return 1

@@ -20,9 +20,9 @@ type startBody struct {
 	Epoch   []byte `cbor:"1,keyasint"`
 	Secret  []byte `cbor:"2,keyasint,omitempty"`
 	Seals   []byte `cbor:"3,keyasint,omitempty"` // the secret under keys of the group's key tree; see sealUnder
-	Opening []byte `cbor:"4,keyasint,omitempty"` // encrypted; absent if the opening is a separate bundle
+	Opening []byte `cbor:"4,keyasint,omitempty"` // the encrypted opening (see that type); absent if it is sent as a separate bundle
 	Pairs   []byte `cbor:"5,keyasint,omitempty"` // the secret under keys of direct conversations; see sealPairs
-	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots (roster indexes) of removed members, which need not wait for a pair
+	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots (roster indexes) of removed members, so that they do not wait for a key to decrypt Pairs
 }
 
 func parseStartBody(body []byte) (b startBody, err error) {
@@ -38,7 +38,7 @@ func parseStartBody(body []byte) (b startBody, err error) {
 // encrypted with a key derived from the epoch's secret.
 type opening struct {
 	Op        []byte `cbor:"1,keyasint"`
-	Signature []byte `cbor:"2,keyasint"`           // the issuer's, over a Merkle root of zeros
+	Signature []byte `cbor:"2,keyasint"`           // the issuer's signature; zeros stand for the Merkle root that other epochs sign
 	Gone      []byte `cbor:"3,keyasint,omitempty"` // removed members, as slots in the earlier epoch that carries this message
 	Come      []byte `cbor:"4,keyasint,omitempty"` // an encoded roster of the added members
 }
@@ -52,8 +52,9 @@ func (k key) openingTag() identity.Tag {
 
 func openingAAD(header []byte) []byte { return append(identity.LabelOpening.Prefix(), header...) }
 
-// An expected is an epoch secret whose opening has not arrived yet. It is kept only in
-// memory, because the message that brought it has not been accepted and can be decrypted again.
+// An expected is an epoch secret whose opening has not arrived yet. It is kept only in memory.
+// That is safe because the message that brought the secret has not been accepted yet, so it can
+// be decrypted again after a restart.
 type expected struct {
 	wrapped  key               // the secret
 	by       identity.DeviceID // its sender
@@ -67,8 +68,8 @@ const (
 	expectFor = time.Hour
 )
 
-// expect makes the keyring watch the tag of a secret's opening. It returns ErrOpening, or
-// ErrBusy if the sender has too many secrets waiting.
+// expect makes the keyring watch for the tag (bundle address) of a secret's opening. It returns
+// ErrOpening, or ErrBusy if the sender has too many secrets waiting.
 func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
 	maps.DeleteFunc(k.expected, func(_ identity.Tag, x expected) bool { return k.age.Since(x.openedAt) > expectFor })
 	tag := wrapped.openingTag()
@@ -111,7 +112,7 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 		if len(body.Pairs) == 0 {
 			return info, nil
 		}
-		pairs, _ := openPairs(k, m.Device, body) // consume the keys, or a thief of this device could decrypt the message
+		pairs, _ := openPairs(k, m.Device, body) // consume the message keys, or a thief of this device could decrypt the pairs
 		defer clear(pairs)
 		return info, usePairs(pairs)
 	}
@@ -178,7 +179,8 @@ func (k *Keyring) openOpening(tag identity.Tag, header, payload []byte) (EpochIn
 	return info, err
 }
 
-// joinBy verifies a decrypted opening and adds its epoch to the keyring.
+// joinBy verifies a decrypted opening and adds its epoch to the keyring. The parameter "before"
+// is the roster to which the opening's changes apply, or nil if the opening lists all members.
 func (k *Keyring) joinBy(wrapped key, fields []byte, before roster) (EpochInfo, error) {
 	e, err := k.self.readOpening(wrapped, fields, before)
 	if err != nil {

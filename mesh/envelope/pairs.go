@@ -21,6 +21,8 @@ import (
 // masked with pairMask, then the masked secret.
 const pairSize = 8 + len(key{})
 
+// pairMask returns the mask for the first 8 bytes of the pair that e, a direct epoch, has for
+// the new epoch.
 func (e *epoch) pairMask(next EpochID) uint64 {
 	m := identity.MAC(e.header, identity.LabelPairPlace, next[:])
 	return binary.BigEndian.Uint64(m[:])
@@ -56,8 +58,9 @@ type pair struct {
 	consumeKey func() error // consumes the message key
 }
 
-// openPairs decrypts the pairs that are addressed to this device. There is usually one, but
-// many for the issuer's other devices and for the archive. It changes nothing.
+// openPairs decrypts the pairs that are addressed to this device. A device usually finds one.
+// The issuer's other devices and the archive's device find many, because they are members of
+// many of the issuer's direct conversations. openPairs changes nothing.
 func openPairs(k *Keyring, issuer identity.DeviceID, body startBody) (found []pair, err error) {
 	next, byCheck := EpochID(body.Epoch), map[uint32][]byte{}
 	for p := range slices.Chunk(body.Pairs, pairSize) {
@@ -86,7 +89,8 @@ func openPairs(k *Keyring, issuer identity.DeviceID, body startBody) (found []pa
 	return found, nil
 }
 
-// peekKey returns the message key at the attempt's position, and a function that consumes it.
+// peekKey returns the message key at the chain position that the decryption attempt names, and
+// a function that consumes the key.
 func (a *attempt) peekKey() (message key, useUp func() error, err error) {
 	if err := a.locateChain(); err != nil {
 		return key{}, nil, err
@@ -125,8 +129,8 @@ func (a *attempt) peekKey() (message key, useUp func() error, err error) {
 	}, nil
 }
 
-// joinByPairs joins an epoch that was started with pairs. The commit that stores the epoch also
-// erases the message keys.
+// joinByPairs joins an epoch that was started with pairs. The message keys are erased in the
+// same commit to disk that stores the epoch.
 func joinByPairs(k *Keyring, from *epoch, issuer identity.DeviceID, body startBody) (info EpochInfo, err error) {
 	for slot := range slices.Chunk(body.Gone, 2) {
 		if int(binary.BigEndian.Uint16(slot)) == from.slot {

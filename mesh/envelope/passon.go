@@ -7,13 +7,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The issuer of an epoch (key period) could list the archive's reader as a member and never
-// send the reader its wrap, the encrypted secret. So members pass the secret on: a device that
-// opens an epoch with such a reader also makes a wrap for it. The operation contains the
-// secret's hash, so nobody can pass on a wrong secret.
+// A compliance reader is a receive-only member that feeds the archive. The issuer of an epoch
+// (key period) could list such a reader as a member and never send the reader its wrap, the
+// encrypted secret. So members pass the secret on: a device that opens an epoch with such a
+// reader also makes a wrap for the reader. The signed operation that starts the epoch contains
+// the secret's hash, so nobody can pass on a wrong secret.
 
 // In an epoch with at most allPass devices, every device passes the secret on. In a larger
-// epoch, only some do, and the constant passers is their average number.
+// epoch, only some do, and the constant "passers" is their average number.
 const allPass, passers = 64, 8
 
 // passes decides whether this device passes the secret on. The choice is local and random, so
@@ -71,8 +72,9 @@ func (k *Keyring) PassOn(secret *EpochSecret, to []Recipient, opts EpochOptions)
 // issuedSize is the length of the issuer's proof: the Merkle root over all wraps, and its signature.
 const issuedSize = 32 + sigSize
 
-// passer verifies a wrap that was passed on, and returns its sender and the sender's key.
-// The sender must be a member that may send, and the epoch must carry its issuer's signature.
+// passer verifies a wrap that was passed on, and returns its sender and the sender's key. The
+// sender must be a member other than a compliance reader, and the epoch must carry its issuer's
+// signature.
 func (s *Self) passer(e *epoch, issuer identity.PublicKey, f frame) (from identity.DeviceID, signer identity.PublicKey, err error) {
 	from = identity.DeviceID(f.Passer)
 	slot := e.roster.slot(from)

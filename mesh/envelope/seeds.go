@@ -7,9 +7,10 @@ import (
 )
 
 // Most members of a large group send nothing in most epochs (key periods). Their key chains are
-// therefore derived on demand from the leaves of a binary tree of seeds. The vault holds only
-// the seeds from which the unused chains derive, which at first is just the root. When a chain
-// first advances, the seed above it is erased, for forward secrecy.
+// therefore derived on demand from the leaves of a binary tree of seeds. The vault (the store
+// for erasable secrets) holds only the seeds from which the unused chains derive. At first,
+// that is just the root. When a chain first advances, the seed above it is erased, for forward
+// secrecy.
 
 // A branch is a node of a binary tree over the slots (member indexes) of a roster. The root is
 // branch 1, and the children of branch n are 2n and 2n+1.
@@ -23,7 +24,8 @@ func leafOf(slot, n int) branch { return branch(1<<bits.Len(uint(n-1)) + slot) }
 // childSeed derives the seed of b from k, the seed of b's parent.
 func (k key) childSeed(b branch) key { return k.derive(identity.LabelEpochBranch, []byte{byte(b & 1)}) }
 
-// seed returns the lowest stored seed at or above the chains' leaf.
+// seed returns the lowest stored seed at or above the leaf of c. A chains value holds one
+// member's two key chains, for messages and for live positions.
 func (c *chains) seed(box strongbox) (at branch, seed key, err error) {
 	for at = c.leaf; at >= top; at /= 2 {
 		if seed, err = box.Key(box.seedID(c.epoch, at)); !isNone(err) {

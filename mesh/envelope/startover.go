@@ -70,8 +70,9 @@ func (t *epochTable) loadStartOver() error {
 		}
 		t.startOverAge = int64(binary.BigEndian.Uint64(value))
 	}
-	// The stored age may be an hour behind. Without this correction new epochs would count as
-	// spent, and known ones would survive the next StartOver.
+	// The keyring's stored age may be an hour behind. Without this correction, new epochs would
+	// seem older than the last StartOver and count as spent. Known epochs would seem newer than
+	// the next StartOver, and stay in use.
 	t.age.Now = max(t.age.Now, t.startOverAge+1)
 	for _, e := range t.byID {
 		t.age.Now = max(t.age.Now, e.learned)

@@ -10,17 +10,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// usedPrefix starts the keys of the records that guard against key reuse after a vault
-// rollback, which happens when its newest commit is damaged or an old copy is restored. Key
-// chains that rolled back would encrypt a second message with a used key.
+// usedPrefix starts the keys of the records that guard against key reuse after a rollback of
+// the vault, the store for erasable secrets. A rollback happens when the vault's newest commit
+// is damaged or an old copy is restored. Key chains that rolled back would encrypt a second
+// message with a used key.
 //
-// So the high-water mark of this device's chains is also kept in a record, written before the
-// vault's commit. A chain that is behind its record skips ahead to it. A crash between the two
-// writes costs only one block of indexes. If a chain is further behind, its epoch (key period)
-// is replaced.
+// So the high-water mark of this device's chains is also kept in a record outside the vault,
+// written before the vault's commit. A chain that is behind its record skips ahead to it.
+// Indexes are reserved in blocks, so a crash between the two writes skips at most one block. If
+// a chain is further behind, its epoch (key period) is replaced.
 //
-// The key is "used/" and the epoch ID. The value is the counters of the message chain and of
-// the live-position chain, 4 bytes each, both exclusive.
+// The record's key is "used/" and the epoch ID. Its value is the first unreserved counter of
+// the message chain and of the live-position chain, 4 bytes each.
 const usedPrefix = "used/"
 
 // A used is the recorded high-water mark of one of this device's chains.
@@ -36,7 +37,8 @@ func chainNumber(live bool) int {
 	return 0
 }
 
-// skipUsed advances a chain that is behind its record. It acts once after loading.
+// skipUsed advances a chain that is behind its record. Only the first call for a chain after
+// loading has an effect.
 func (e *epoch) skipUsed(live bool, r *ratchet) {
 	u := &e.used[chainNumber(live)]
 	if !u.checked && r.next < u.until {

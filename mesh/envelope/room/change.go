@@ -24,7 +24,7 @@ const (
 // A Hash identifies an operation.
 type Hash = [32]byte
 
-// A Change is the effect of one operation in a room's log.
+// A Change is the effect of one operation, a signed entry in a room's log.
 type Change struct {
 	Kind envelope.OpKind // OpCreate to OpLeave
 	// Users are the targets of OpAdd, OpRemove and OpSetRole.
@@ -103,6 +103,7 @@ func (c Change) check() error {
 	return c.Edit.check()
 }
 
+// wireBody is the encoding of a Change in the body of an operation.
 type wireBody struct {
 	Grant          []byte  `cbor:"1,keyasint,omitempty"`
 	Users          []byte  `cbor:"2,keyasint,omitempty"`

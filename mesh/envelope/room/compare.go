@@ -9,7 +9,8 @@ import (
 )
 
 // This file holds the queries with which two replicas of a room's log find the operations that
-// the other lacks.
+// the other lacks. The log is a graph of signed changes, called operations. Each names as its
+// parents the latest operations that its issuer knew.
 
 // A Held is an encoded operation in a Log.
 type Held struct {
@@ -27,8 +28,9 @@ func (l *Log) After(n int) (out []Held) {
 	return out
 }
 
-// Tips returns at most n operations that have no children, deepest first. It includes void
-// operations, those that the log holds but that have no effect.
+// Tips returns at most n operations that have no children, starting with those farthest from
+// the room's first operation. It includes void operations, those that the log holds but that
+// have no effect.
 func (l *Log) Tips(n int) (out []Hash) {
 	tips := slices.DeleteFunc(slices.Clone(l.ops), func(o *op) bool { return len(o.children) > 0 })
 	slices.SortFunc(tips, func(a, b *op) int { return older(b, a) })

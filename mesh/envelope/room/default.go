@@ -6,7 +6,8 @@ import (
 )
 
 // Default returns the ID of a default room, which a policy defines for one security group or,
-// if group is empty, for the whole network. Such a room has no operations.
+// if the parameter "group" is empty, for the whole network. Such a room has no log of
+// operations (signed changes).
 func Default(network identity.NetworkID, group, title string) envelope.ConversationID {
 	h := identity.Hash(identity.LabelDefaultRoom, network[:], []byte{byte(len(group))}, []byte(group), []byte(title))
 	return envelope.ConversationID(h[:16])

@@ -30,7 +30,8 @@ const (
 	weightUnit = 512
 	// userWeight is the quota of one user's operations.
 	userWeight = 2000
-	// roomWeight is the quota of all operations, and separately of those that wait for their parents.
+	// roomWeight is the quota of all operations in a room. A second quota of the same size
+	// applies to operations that wait for their parents, the earlier operations that they name.
 	roomWeight = 20_000
 )
 

@@ -7,7 +7,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file drafts the operations of a room's log. A draft has no issuer, nonce or time; the
+// This file drafts the operations (signed changes) of a room's log. Each operation names as its
+// parents the latest operations that its author knew. A draft has no issuer, nonce or time; the
 // signer sets those.
 
 // Create drafts the first operation of a room or group. Its issuer is the owner.
@@ -48,7 +49,8 @@ func (r *Room) Appoint(owner identity.UserID) (envelope.Op, error) {
 	return r.draft(Change{Kind: envelope.OpSetRole, Users: []identity.UserID{owner}, Role: Owner}, nil)
 }
 
-// A Petition is an Appoint operation for an admin to sign, who need not have the room's log.
+// A Petition is an operation from Appoint that waits for an admin's signature. The admin does
+// not need the room's log.
 type Petition struct {
 	Title string // the room's original title
 	Op    envelope.Op
@@ -135,9 +137,9 @@ func (r *Room) permitsNamed(c Change) error {
 	return nil
 }
 
-// draft builds an operation whose parents are the room's heads, the operations that no other
-// follows. The grant, the operation that gave the author its role, is always among its
-// ancestors.
+// draft builds an operation whose parents are the room's heads, the operations that have no
+// descendants yet. The grant is the operation that gave the author its role. draft makes sure
+// that the grant is an ancestor of the new operation.
 func (r *Room) draft(c Change, grant *op) (envelope.Op, error) {
 	if r.totalWeight+maxOpWeight > roomWeight {
 		return envelope.Op{}, refuse(ErrWorn, "over %d operations", roomWeight)

@@ -8,13 +8,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Facts are network-wide revocations, which override a room's own operations.
+// Facts are network-wide revocations, which override a room's own operations (signed changes).
 type Facts struct {
 	Ended   map[identity.UserID]bool   // users who are no longer in the network
 	Revoked map[identity.DeviceID]bool // revoked keys, including those of admins
 	// Timely lists operations of revoked keys that this device received before it learned of
-	// the revocation. They are valid here at once, and on other replicas once a member builds
-	// on them. See Room.Fragile.
+	// the revocation. They are valid here at once. On other replicas they become valid when a
+	// member makes a later operation that descends from them. See Room.Fragile.
 	Timely map[Hash]bool
 }
 
@@ -37,11 +37,12 @@ func standsIf(ok bool) verdict {
 // An outcome holds the verdicts on all operations.
 type outcome struct {
 	verdicts []verdict // by op.index
-	// For some removals, the subset of their named users against whom they take effect; see
-	// breakCycle.
+	// The field "only" restricts some removals: they take effect against just these of the
+	// users that they name. See breakCycle.
 	only map[*op]map[identity.UserID]bool
 }
 
+// of returns the verdict on o.
 func (c *outcome) of(o *op) verdict { return c.verdicts[o.index] }
 
 // hits reports whether removal r takes effect against u, a user that it names.
@@ -51,10 +52,13 @@ func (c *outcome) hits(r *op, u identity.UserID) bool {
 
 func (c *outcome) clone() outcome { return outcome{slices.Clone(c.verdicts), maps.Clone(c.only)} }
 
-// A judge decides which operations of a room's log stand. An operation is void if its grant,
-// the operation that gave its author the needed role, is void, or if a removal of its author
-// overrides it. A witness of a removal is another user who built on it (made a later operation
-// that descends from it) before learning that the removal's author was removed too.
+// A judge decides which operations of a room's log stand. The log is a graph: each operation
+// names as its parents the latest operations that its author knew. An operation follows, or
+// builds on, all of its ancestors.
+//
+// An operation is void if its grant, the operation that gave its author the needed role, is
+// void, or if a removal of its author overrides it. A witness of a removal is another user who
+// built on it in time, which means before learning that the removal's author was removed too.
 //
 // The indexes of operations differ between replicas, so no decision may depend on them, except
 // that parents come before children.
@@ -103,8 +107,8 @@ func (l *Log) Judge(f Facts) *Room {
 }
 
 // vouch voids the operations of revoked keys and of users over their quota. It exempts an
-// operation that is in Facts.Timely, or on which a valid one builds, because that operation
-// came first.
+// operation on which a valid operation builds, because that shows that the operation came
+// first. An operation in Facts.Timely is exempt from the revocation.
 func (j *judge) vouch() {
 	j.vouched[0] = true
 	for i, o := range slices.Backward(j.ops) {
@@ -172,9 +176,10 @@ func (j *judge) barred(o *op) bool {
 }
 
 // keepWitnessed validates removals whose authors had not yet heard of their own removal,
-// provided that another member witnessed them in time. Excluding somebody by mistake is easier
-// to correct than admitting somebody. Without the witness, however, a removed user could keep
-// removing members by naming old parents.
+// provided that another member witnessed them in time. Such removals are kept because excluding
+// somebody by mistake is easier to correct than admitting somebody. The witness is required
+// because a removed user could otherwise keep removing members, with operations that name old
+// parents and so appear to predate that user's own removal.
 func (j *judge) keepWitnessed(ops []*op) {
 	w := j.witnesses(func(c *op) bool { return j.of(c) == stands })
 	j.kept = map[*op]bool{}
@@ -189,7 +194,7 @@ func (j *judge) keepWitnessed(ops []*op) {
 	}
 }
 
-// witnesses determines whether other users have seen an operation in time.
+// A witnesses value determines whether other users have seen an operation in time.
 type witnesses struct {
 	*judge
 	counts func(*op) bool // reports whether an operation may serve as a witness
@@ -201,8 +206,8 @@ func (j *judge) witnesses(counts func(*op) bool) witnesses {
 }
 
 // saw reports whether o has a witness: another user who built on o, or on later operations of
-// o's author, in time. A user is too late who already knew of a removal of o's author that o
-// did not know of.
+// o's author, in time. The user was too late if they already knew of a removal of o's author,
+// unless that removal is an ancestor of o.
 func (w witnesses) saw(o *op) bool {
 	saw, ok := w.known[o]
 	if ok {
@@ -219,7 +224,8 @@ func (w witnesses) saw(o *op) bool {
 	return saw
 }
 
-// tips returns the standing operations that match, and that no other such operation follows.
+// tips returns the latest of the standing operations for which the function "match" is true:
+// those that no other such operation follows.
 func (j *judge) tips(match func(*op) bool) (tips []*op) {
 	followed := make([]bool, len(j.ops))
 	for i, o := range slices.Backward(j.ops) {

@@ -6,10 +6,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file resolves cycles: sets of operations whose verdicts depend on each other, as when
-// two moderators concurrently remove each other. A verdict says whether an operation stands
-// (takes effect) or is void. A witness is a third user who built on a removal before learning
-// of the opposing one.
+// This file resolves cycles: sets of operations (signed changes to a room) whose verdicts
+// depend on each other, as when two moderators concurrently remove each other. A verdict says
+// whether an operation stands (takes effect) or is void. It depends on the operation's grant,
+// which gave its author the needed role, and on its threats, the removals of its author that
+// would void it.
+//
+// Each operation names as its parents the latest operations that its author knew. An author can
+// therefore backdate an operation by naming older parents. The evidence against that is a
+// witness: a third user whose own operation descends from one removal, and was made before that
+// user learned of the opposing removal.
 
 // maxRounds limits the attempts to shrink a cycle before breakCycle decides it. It bounds the work.
 const maxRounds = 4
@@ -68,15 +74,15 @@ func (j *judge) decideComponent(cycle []*op, round int) {
 		j.breakCycle(cycle, unseen)
 		return
 	}
-	// Witnessed removals win, so that a removed user cannot retaliate by naming old parents.
+	// Witnessed removals win, so that a removed user cannot retaliate with a backdated removal.
 	for _, o := range seen {
 		j.verdicts[o.index] = standsIf(!j.barred(o))
 	}
 	j.decideInOrder(cycle, round+1)
 }
 
-// voidOverridden voids the operations of a cycle that decided operations override, and reports
-// whether there were any.
+// voidOverridden voids each operation of a cycle that is already overridden by a verdict: its
+// grant is void, or one of its threats stands. It reports whether it voided any.
 func (j *judge) voidOverridden(cycle []*op) (some bool) {
 	for _, o := range cycle {
 		if j.overridden(o) {
@@ -86,7 +92,9 @@ func (j *judge) voidOverridden(cycle []*op) (some bool) {
 	return some
 }
 
-// witnessed splits the removals of a cycle by whether a third user saw them in time.
+// witnessed splits the removals of a cycle into those with a witness and those without.
+// Witnesses count only in the judge's second pass, because the first pass determines who may be
+// one.
 func (j *judge) witnessed(cycle []*op) (seen, unseen []*op) {
 	removals := slices.DeleteFunc(slices.Clone(cycle), func(o *op) bool { return !o.removes() })
 	if j.firstPass == nil {
@@ -104,12 +112,13 @@ func (j *judge) witnessed(cycle []*op) (seen, unseen []*op) {
 	return seen, unseen
 }
 
-// removedBeside reports whether o is voided by a removal whose author is not one of the
-// parties, the users in the dispute. Removals by the parties are ignored, because otherwise
-// each party would remove the other's witnesses. An owner's removals always count.
+// removedBeside reports whether somebody outside the dispute has removed the author of o, so
+// that o cannot serve as a witness. The parties are the users in the dispute. Their removals
+// are ignored, because otherwise each party would remove the other's witnesses. A removal that
+// the owner made counts even if the owner is a party.
 func (j *judge) removedBeside(o *op, parties map[identity.UserID]bool) bool {
 	if j.byOwner[o.index] {
-		return false
+		return false // no removal voids an operation that the owner made
 	}
 	for r := range j.threats(o) {
 		if (j.byOwner[r.index] || !parties[r.author]) && j.firstPass.hits(r, o.author) {
@@ -119,8 +128,9 @@ func (j *judge) removedBeside(o *op, parties map[identity.UserID]bool) bool {
 	return false
 }
 
-// breakCycle decides a cycle whose order cannot be determined: all its removals stand. Those
-// without a witness affect only the authors in the cycle.
+// breakCycle decides a cycle whose order cannot be determined. Each of its removals stands,
+// unless the removal is void regardless of the cycle. The removals in the parameter "unseen"
+// have no witness, and take effect only against the authors of the cycle's operations.
 func (j *judge) breakCycle(cycle, unseen []*op) {
 	inside := authors(cycle)
 	for _, o := range unseen {

@@ -15,8 +15,9 @@ type Signer struct {
 	Admin bool // the key belongs to a network admin, not to a user
 }
 
-// A Log holds the signed operations of one room, as a graph in which each operation names its
-// parents. It is not safe for concurrent use.
+// A Log holds the operations (signed changes) of one room, as a graph. Each operation names as
+// its parents the latest operations that its issuer knew, and is said to build on them. A Log
+// is not safe for concurrent use.
 type Log struct {
 	network identity.NetworkID
 	id      envelope.ConversationID
@@ -31,9 +32,9 @@ type Log struct {
 	waiting  waiting
 }
 
-// NewLog returns an empty log for a room. The function signer looks up the owner of a device's
-// key. It must also know expired and revoked keys, because their earlier operations still
-// count.
+// NewLog returns an empty log for a room. The function "signer" looks up the owner of a
+// device's key. That function must also know expired and revoked keys, because their earlier
+// operations still count.
 func NewLog(network identity.NetworkID, id envelope.ConversationID, signer func(identity.DeviceID) (Signer, bool)) *Log {
 	return &Log{
 		network: network, id: id, signer: signer, held: map[Hash]*op{}, grants: map[identity.UserID][]*op{},
@@ -42,7 +43,7 @@ func NewLog(network identity.NetworkID, id envelope.ConversationID, signer func(
 }
 
 // Of returns the ID of the room to which an operation belongs. The ID is the hash of the room's
-// first operation, so a room cannot have two.
+// first operation, so a room cannot have two first operations.
 func Of(s envelope.SignedOp) envelope.ConversationID {
 	if s.Kind == envelope.OpCreate {
 		return envelope.ConversationID(s.Hash[:16])
@@ -132,9 +133,10 @@ func sorted(hs []Hash) []Hash {
 // the same result.
 func (l *Log) floods(u identity.UserID) bool { return l.weights[u] > userWeight }
 
-// unwanted reports whether an operation is over its author's quota and no other user's
-// operation builds on it. The second condition is needed because replicas hold different parts
-// of an author's excess operations, and other users may already have built on any part.
+// unwanted reports whether to refuse an operation because its author is over the quota. The
+// operation is still wanted if a waiting operation of a user within the quota builds on it.
+// That exception is needed because replicas hold different parts of an author's excess
+// operations, and other users may already have built on any part.
 func (l *Log) unwanted(o *op) bool {
 	return l.floods(o.author) && !l.waiting.awaits(o.hash, func(w *op) bool { return !l.floods(w.author) })
 }
@@ -144,9 +146,9 @@ func (l *Log) missingParents(o *op) []Hash {
 	return slices.DeleteFunc(slices.Clone(o.parentHashes), func(h Hash) bool { return l.held[h] != nil })
 }
 
-// link accepts an operation whose parents are present. It requires that the operation's grant,
-// the earlier operation that it cites for its author's role, gave the role that is needed.
-// Judge decides whether that role had been taken away by then.
+// link accepts an operation whose parents are present. An operation cites a grant: the earlier
+// operation that gave its author a role. link requires that this role is high enough for the
+// change. Judge decides whether the role had been taken away by then.
 func (l *Log) link(o *op) error {
 	if l.weight+o.weight() > roomWeight {
 		return refuse(ErrWorn, "over %d operations", roomWeight)
@@ -208,8 +210,8 @@ func (l *Log) Get(h Hash) []byte {
 }
 
 // All returns the encoded operations, which reproduce this log when added in this order. The
-// newest comes first, so that over-quota operations on which others built are already awaited
-// when they are added.
+// newest comes first. Add accepts an operation beyond its author's quota only if a later one is
+// already waiting for it, and this order ensures that.
 func (l *Log) All() (raws [][]byte) {
 	for _, o := range slices.Backward(l.ops) {
 		raws = append(raws, o.raw)

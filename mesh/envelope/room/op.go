@@ -9,7 +9,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An op is an operation in a Log: a node in the graph of a room's changes.
+// An op is an operation in a Log: a node in the graph of a room's changes. Its parents are the
+// latest operations that its issuer knew.
 type op struct {
 	Change
 	hash   Hash
@@ -27,10 +28,10 @@ type op struct {
 	depth    int // length of the longest path from the first operation; equal on all replicas
 	parents  []*op
 	children []*op
-	past     past
+	past     past // its ancestors
 	grant    *op  // the operation that gave the author its role; nil for the first and for an admin's
 	need     Role // the role that the grant must give
-	origin   *op  // the first or admin operation at which the chain of grants starts
+	origin   *op  // where the chain of grants starts: the room's first operation, or an admin's
 }
 
 // weight returns the operation's cost against the quotas.
@@ -82,7 +83,7 @@ func (p past) has(i int) bool {
 	return n < len(p) && p[n] != nil && p[n][i%blockBits/64]&(1<<(i%64)) != 0
 }
 
-// pastOf returns the set of parents and all their ancestors.
+// pastOf returns the set that holds the given parents and all their ancestors.
 func pastOf(parents []*op) (p past) {
 	for _, parent := range parents {
 		for len(p) <= parent.index/blockBits {

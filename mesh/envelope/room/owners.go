@@ -2,9 +2,9 @@ package room
 
 import "slices"
 
-// owners is the judge's record of who owns a room. The judge decides which operations of the
-// room's log stand, and a grant is the operation that gave a user a role. Ownership depends on
-// no removal, so it is decided first.
+// owners is the judge's record of who owns a room. The judge decides which operations (signed
+// changes) of the room's log stand, that is, take effect. A grant is the operation that gave a
+// user a role. Ownership depends on no removal, so it is decided first.
 type owners struct {
 	appointments []*op         // valid operations in which an admin names an owner
 	transfers    map[*op][]*op // valid transfers of ownership, by the grant that made their author the owner

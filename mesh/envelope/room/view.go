@@ -8,8 +8,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A View is the user-visible state of a room. It is equal on all replicas that know the same
-// operations and Facts.
+// A View is the user-visible state of a room. It is computed from a graph of operations (signed
+// changes), in which each operation follows those that its issuer knew. It is equal on all
+// replicas that know the same operations and Facts.
 type View struct {
 	ID    envelope.ConversationID
 	Group bool
@@ -27,10 +28,10 @@ type View struct {
 	Steps []Step
 	// Flooders lists, sorted by ID, the users who exceeded their quota of operations.
 	Flooders []identity.UserID
-	// Unconfirmed lists, sorted by ID, the users whose latest change no other user has built
-	// on. Another member should confirm that change with an OpMerge. A confirmed change stays
-	// valid if its issuer's key is revoked, and a confirmed removal stays valid if its issuer
-	// is removed too.
+	// Unconfirmed lists, sorted by ID, the users whose latest change is not yet an ancestor of
+	// any other user's operation. Another member should confirm that change with an OpMerge. A
+	// confirmed change stays valid if its issuer's key is revoked, and a confirmed removal
+	// stays valid if its issuer is removed too.
 	Unconfirmed []identity.UserID
 	// Unsettled lists, sorted by ID, the users who lost a role only through somebody who was
 	// concurrently losing their own role. A moderator should remove or demote these users
@@ -61,8 +62,9 @@ type Step struct {
 // later operations do not alter.
 type Room struct {
 	View
-	// Fragile lists the operations that are valid here only through Facts.Timely. A member
-	// should follow them with an OpMerge, which makes them valid everywhere.
+	// Fragile lists the operations of revoked keys that are valid here only because this device
+	// received them before the revocation (see Facts.Timely). A member should follow them with
+	// an OpMerge, which makes them valid everywhere.
 	Fragile []Hash
 
 	seats       map[identity.UserID]seat // the members
@@ -148,7 +150,7 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// seatOf returns a user's membership as it would be without the given set of removals.
+// seatOf returns a user's membership. The removals in the set "without" are ignored.
 func (j *judge) seatOf(u identity.UserID, without map[*op]bool) (s seat) {
 	for _, g := range j.grants[u] {
 		role := j.remainingRole(g, u, without)
@@ -234,9 +236,10 @@ func (j *judge) unsettled() (users []identity.UserID) {
 	return slices.DeleteFunc(slices.Compact(users), func(u identity.UserID) bool { return j.seatOf(u, j.kept).Role == j.seatOf(u, nil).Role })
 }
 
-// heads returns the valid operations that no other valid one follows. Heads of branches with
-// real changes come first, so that a member who creates empty forks cannot displace them. Void
-// operations are excluded, because building on one would confirm it.
+// heads returns the valid operations that no other valid one follows. They become the parents
+// of the next operation, which can name only a few. So heads of branches that change members or
+// settings come first, and a member cannot displace them by creating branches without changes.
+// Void operations are excluded, because following one would confirm it.
 func (j *judge) heads() []*op {
 	heads := j.tips(func(*op) bool { return true })
 	slices.SortFunc(heads, func(a, b *op) int { return older(b, a) })

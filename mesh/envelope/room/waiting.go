@@ -7,8 +7,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// waiting holds operations that arrived before their parents. Their authors' rights cannot be
-// checked yet, so any user in the network can fill this buffer.
+// The type waiting holds a room's operations (signed changes) that arrived before their
+// parents, the earlier operations that they name. Their authors' rights cannot be checked yet,
+// so any user in the network can fill this buffer.
 type waiting struct {
 	ops      map[Hash]*op
 	byParent map[Hash][]*op          // by each parent that they lack
@@ -21,7 +22,7 @@ func newWaiting() waiting {
 }
 
 // add stores an operation. If that exceeds the quota, it drops all waiting operations of the
-// author who uses most.
+// author who uses the largest part of the quota.
 func (w *waiting) add(o *op, missing []Hash) {
 	w.ops[o.hash] = o
 	w.count(o, 1)
