@@ -6,8 +6,9 @@ import "hash/crc32"
 // leaf is read again for each neighbour and each reader, and the disk may corrupt it at any
 // time. The CRC detects that at a tenth of the cost of SHA-256.
 //
-// CRCs are kept only in memory and guard only against faults. Against forgery, neighbours check
-// the Merkle proof and readers the authenticated encryption. Zero means that no CRC is known.
+// CRCs are kept only in memory and guard only against faults. To detect forgery, neighbours
+// check the Merkle proof, and readers check the authenticated encryption. Zero means that no
+// CRC is known.
 type mark uint32
 
 func markOf(leaf []byte) mark {

@@ -9,9 +9,10 @@ import (
 // bit. Each bit costs one hash.
 const maxRepairPayload = 4 << 10
 
-// mendPayload corrects a single flipped bit in payload, stores the result, and reports
-// whether it found such a bit. It does so only for bundles submitted on this node, which may
-// hold the only copy. Other bundles are cheaper to fetch again from neighbours.
+// mendPayload corrects a single flipped bit in a bundle's payload, stores the result, and
+// reports whether it found such a bit. It does so only for bundles submitted on this node,
+// because this node may hold their only copy. Other bundles are cheaper to fetch again from
+// neighbours.
 func (s *Store) mendPayload(r Record, payload []byte) bool {
 	if !r.Meta.Own || len(payload) > maxRepairPayload {
 		return false

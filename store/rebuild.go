@@ -14,17 +14,19 @@ import (
 	"outrider/store/internal/segment"
 )
 
-// A rebuild makes the index consistent after disk damage, which can remove keys and bring back
-// older values of others. Bundle records, purge records, values and history rows are primary
-// data. Everything else in the index is derived again from them and from the payload segments.
+// A rebuild makes the index (the store's key-value database) consistent after disk damage,
+// which can remove keys and bring back older values of others. Four kinds of entries are
+// primary data: bundle records, purge records (which mark bundles as deleted), the values that
+// callers store by name, and the rows of users' message history. Everything else in the index
+// is derived again from them and from the segments, the files that hold the payloads.
 //
 // The store also gets a new epoch, the random identifier of its contents. Neighbours then
 // reconcile from scratch, and send the lost bundles again.
 type rebuild struct {
 	s     *Store
 	batch kv.Batch
-	state state
-	convs map[[32]byte]uint64 // by user and conversation: the order of the newest row
+	state state               // the counters and segment sizes, as recomputed so far
+	convs map[[32]byte]uint64 // by user and conversation: the order (sort key) of the newest row
 	err   error               // once set, the rebuild stops
 }
 
@@ -266,8 +268,9 @@ func (r *rebuild) checkSegments() {
 	})
 }
 
-// seqGap exceeds the number of sequence numbers that the agent assigns between two commits.
-// Skipping that many ensures that the numbers of lost bundles are not reused.
+// seqGap exceeds the number of sequence numbers that the store's caller, the bundle agent,
+// assigns to bundles between two commits. Skipping that many ensures that the numbers of lost
+// bundles are not reused.
 const seqGap = 1 << 20
 
 // writeMetadata writes the format version, a new epoch and the counters.

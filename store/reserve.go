@@ -10,24 +10,28 @@ import (
 )
 
 // The store reserves disk space in a preallocated file. When another program has filled the
-// disk, the store deletes that file, which leaves room to open the index, log in and delete
-// data.
+// disk, the store deletes that file. That leaves room to open the index (the store's key-value
+// database), to log in and to delete data.
 const (
 	reserveName  = "reserve"
 	reserveBytes = 32 << 20
 
 	// bookkeepingFloor is the free space, in bytes, below which bundle metadata is no longer
 	// written. A compaction of the index may briefly need that much, and a disk that fills up
-	// during one kills the process. smallFloor is the same limit for values and deletions. It
-	// is lower because such small writes take long to fill a table of the index.
+	// during one kills the process.
 	bookkeepingFloor = 24 << 20
-	smallFloor       = 8 << 20
+	// smallFloor is the same limit for deletions and for the small values that callers store by
+	// name. It is lower because these writes rarely cause a compaction: very many of them are
+	// needed to fill one of the index's tables.
+	smallFloor = 8 << 20
 
-	// minFree is the most that opening the index for writing may write, in bytes.
+	// minFree is the free space, in bytes, that is needed to open the index for writing.
+	// Opening it may write up to that much.
 	minFree = 16 << 20
 )
 
-// needed returns the free space, in bytes, below which the index is opened read-only.
+// needed returns the free space, in bytes, below which the index is opened read-only. That is
+// minFree, unless the configured FreeFloor (the space to leave free on the disk) is small.
 func (o Options) needed() uint64 { return min(minFree, o.FreeFloor/4) }
 
 // makeRoom creates the store's directory, and releases the reserve if the index needs the
