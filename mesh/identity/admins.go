@@ -15,8 +15,9 @@ const (
 	MaxTurns = 127
 )
 
-// BoardGeneration returns the Generation of the certificates that the root key issues to an
-// appointed admin's node. turn counts from 1 to MaxTurns.
+// BoardGeneration returns the Generation of the certificates that the root key issues to the
+// node of an appointed admin, one who was added after the founder. The parameter "turn" counts
+// how often that node has become an admin's node, from 1 to MaxTurns.
 func BoardGeneration(admin PublicKey, turn uint32) uint32 {
 	id := admin.ID()
 	return adminNodeBit | turn<<24 | binary.BigEndian.Uint32(id[:])>>8
@@ -37,7 +38,8 @@ func (c Certificate) Appointed() bool {
 	return c.Class == ClassAdmin && c.Generation == Appointed || c.Turn() > 0
 }
 
-// Board reports whether the root key issued c to the node key of an admin's node.
+// Board reports whether c is a certificate that the root key issued directly to an admin's
+// node.
 func (c Certificate) Board() bool { return c.Renews() || c.Turn() > 0 }
 
 // BoardOf reports whether c belongs to a node that holds the given admin's key.

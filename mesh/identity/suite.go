@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// A Suite is an AEAD for bulk data. All have the format and the overhead of Seal.
+// A Suite is an authenticated encryption algorithm (AEAD) for bulk data. Every suite has the
+// same output format and overhead as Seal.
 type Suite uint8
 
 // The suites. Every release reads AESGCM.
@@ -19,8 +20,8 @@ const (
 	ChaCha20Poly1305
 )
 
-// Suites is what a machine announces about its ciphers. The zero value stands for an
-// earlier release.
+// Suites describes the ciphers that a machine supports, as it announces them to others. The
+// zero value stands for a machine with an earlier release, which announces nothing.
 type Suites struct {
 	ChaCha  bool // it accepts ChaCha20Poly1305
 	FastAES bool // it has instructions for AES-GCM
@@ -34,10 +35,10 @@ func LocalSuites() Suites {
 	}
 }
 
-// And returns what holds for both machines.
+// And returns the capabilities that both machines have.
 func (s Suites) And(o Suites) Suites { return Suites{s.ChaCha && o.ChaCha, s.FastAES && o.FastAES} }
 
-// Best returns the fastest suite that is accepted.
+// Best returns the fastest suite among those that s accepts.
 func (s Suites) Best() Suite {
 	if s.ChaCha && !s.FastAES {
 		return ChaCha20Poly1305
@@ -45,8 +46,8 @@ func (s Suites) Best() Suite {
 	return AESGCM
 }
 
-// Cipher prepares a key. ChaCha20Poly1305 derives its own from it, so that no key serves
-// two algorithms.
+// Cipher returns a Cipher that uses this suite with the given key. For ChaCha20Poly1305 it
+// derives a separate key from the given one, so that no key is used with two algorithms.
 func (s Suite) Cipher(key [32]byte) Cipher {
 	if s == AESGCM {
 		return NewCipher(key)

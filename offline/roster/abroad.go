@@ -78,9 +78,9 @@ var exportSteps = map[Kind]int{KindRemoval: 1, KindUser: 1, KindDevice: 2, KindP
 // Crosses reports whether objects of kind k are accepted from a federated network.
 func Crosses(k Kind) bool { return k == KindAdmin || exportSteps[k] > 0 }
 
-// Place returns the Key and Number that Judge's Verdict would have, without judging the object.
-// Among objects with the same key, the highest number wins. The last result is false while the
-// object's issuer is unknown.
+// Place returns the Key and Number that Judge would put in its Verdict, without validating the
+// object. Among objects with the same key, the one with the highest number replaces the others.
+// The last result is false while the object's issuer is unknown.
 func (r *Roster) Place(payload []byte) (key [16]byte, number uint64, ok bool) {
 	o, err := r.read(payload)
 	if err != nil {

@@ -25,8 +25,8 @@ type statementWire struct {
 	Value  int64
 }
 
-// Suspend returns an admin's order to suspend or resume a user. It outranks every order
-// known here, whatever the clocks show.
+// Suspend returns an admin's order to suspend or resume a user. The new order takes precedence
+// over every such order that this node knows, regardless of any clock.
 func (r *Roster) Suspend(user identity.UserID, suspended bool, admin identity.PrivateKey, now time.Time) (Object, error) {
 	var value int64
 	if suspended {
@@ -35,7 +35,8 @@ func (r *Roster) Suspend(user identity.UserID, suspended bool, admin identity.Pr
 	return r.signStatement(KindSuspension, user, value, admin, now)
 }
 
-// SignOn returns a device's record that the identity provider confirmed its user.
+// SignOn returns a record, signed by a device, that the single sign-on provider has confirmed
+// the device's user.
 func (r *Roster) SignOn(user identity.UserID, device identity.PrivateKey, at time.Time) (Object, error) {
 	return r.signStatement(KindSignOn, user, at.Unix(), device, at)
 }

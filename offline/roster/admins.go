@@ -49,7 +49,8 @@ func (r *register) Removed(c identity.Certificate) bool {
 	return r.state.removed(c)
 }
 
-// Shielded reports whether key is protected from revocation by the admin with the given certificate.
+// Shielded reports whether a key belongs to an admin, or to an admin's node, that the admin with
+// the given certificate may not revoke.
 func (r *register) Shielded(key identity.PublicKey, by identity.Certificate) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -26,8 +26,9 @@ const (
 	unheardSecrets = 4
 )
 
-// A Generation is a network secret with the admin's signed voucher for it. Voucher and Admin
-// are empty for a secret that came in a join link, until a neighbour hands them over.
+// A Generation is one version of the network secret, with its voucher, an admin's signed
+// statement that authenticates the secret. Voucher and Admin are empty for a secret that came
+// in a join link, until a neighbour sends them.
 type Generation struct {
 	Secret  identity.NetworkSecret
 	Voucher []byte

@@ -36,10 +36,11 @@ func (h *inheritance) has(c identity.Certificate) bool {
 
 func (s *state) inherits(o *object) bool { return s.invited(o) && s.inherited.has(o.cert) }
 
-// Inherit keeps inherited keys valid: those with which an invite-only admin replaced a user's
-// key under an older release. Call it before applying the stored objects, and call done
-// afterwards. Store the record that done returns before any new object, and pass it at every
-// later start. A nil record means that an older release stored all the objects.
+// Inherit keeps inherited keys valid. An inherited key is a user's replacement key that an
+// admin who may only invite issued under an older release. Call Inherit before applying the
+// stored objects, and call the returned function afterwards. That function returns a record.
+// Store the record before any new object, and pass it to Inherit at every later start. A nil
+// record means that an older release stored all the objects.
 func (r *register) Inherit(record []byte) (done func() []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -52,7 +52,8 @@ func (s *state) contests(o *object) bool {
 	return (known == nil || known.chain.Provisional() || known.cert.Key != o.cert.Key) && s.otherKey(o.cert, s.invited)
 }
 
-// MayCertify reports whether nodes would accept admin's confirmation or renewal of c.
+// MayCertify reports whether nodes would accept it if the given admin confirmed or renewed
+// certificate c.
 func (r *register) MayCertify(admin, c identity.Certificate) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

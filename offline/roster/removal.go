@@ -161,8 +161,8 @@ func (s *state) proofRevoked(o *object) bool {
 	return len(o.proof) > 0 && (s.chainRevoked(o.proof) || s.lost(o))
 }
 
-// ConfigFallen reports whether a policy is invalid because its issuer was revoked or removed,
-// and no removal keeps it.
+// ConfigFallen reports whether a policy is invalid because its issuer was revoked or removed.
+// The removal of an admin can list policies that stay valid, and the result is false for those.
 func (r *register) ConfigFallen(c identity.SignedConfig) bool {
 	sum := sha256.Sum256(append([]byte{byte(KindConfig)}, c.Raw()...))
 	_, revoked := r.AdminChain(c.Issuer)
@@ -178,7 +178,7 @@ type Estate struct {
 	Items []Item
 }
 
-// An Item is one signed thing in an Estate.
+// An Item is one signed object in an Estate.
 type Item struct {
 	// Kind is KindUser, KindNode, KindDelegate and so on for a certificate, KindProfile,
 	// KindConfig, or KindRevocation for one revoked key.

@@ -40,7 +40,7 @@ var ErrUnproven = errors.New("a renewal without what it renews")
 // issuers' certificates. Releases that do not know renewals skip them.
 
 // Renewal returns the object that publishes certificate c. If the renewal key issued c, the
-// object also carries origin.
+// object also carries the chain "origin", which proves that c's holder was admitted before.
 func Renewal(c, issuer identity.Certificate, origin identity.Chain) Object {
 	o := Certificate(identity.Chain{c, issuer})
 	if issuer.Renews() && c.Key != issuer.Key {
@@ -232,10 +232,10 @@ func (s *state) pick(list []*object, pass func(*object) bool) (best *object) {
 	return best
 }
 
-// Latest returns the latest start date of any certificate or prekey. A renewing node uses that
-// date to check its own clock, which may be wrong if it is far ahead. Latest moves no clock. It
-// leaves out what the local node and its users have signed, because their dates come from the
-// clock in question.
+// Latest returns the latest start date of any certificate or prekey. A node that renews
+// certificates compares its clock with that date: a clock that is far ahead of it may be wrong.
+// Latest does not adjust any clock. It leaves out certificates and prekeys that the local node
+// and its users have signed, because their dates come from the clock that is being checked.
 func (r *register) Latest(localNode identity.KeyID, localUsers []identity.UserID) (t time.Time) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
