@@ -52,9 +52,10 @@ type Name [8]byte
 
 // Given records, for each group of a file, the neighbours to which it was sent, so that later
 // requesters can be referred to them.
-type Given map[int]groupTakers
+type Given map[int]gift
 
-type groupTakers struct {
+// A gift lists the neighbours that were sent one group, and those that were referred to them.
+type gift struct {
 	takers []Name // neighbours that were sent the group; the latest comes last
 	told   []Name // requesters that were already referred to those neighbours
 }
@@ -67,13 +68,13 @@ func (g Given) Refer(group int, asker Name) []Name {
 	if !ok || slices.Contains(x.takers, asker) || slices.Contains(x.told, asker) {
 		return nil
 	}
-	g[group] = groupTakers{x.takers, append(x.told, asker)}
+	g[group] = gift{x.takers, append(x.told, asker)}
 	return x.takers
 }
 
 // Note records that a group was sent to taker.
 func (g Given) Note(group int, taker Name) {
 	if list := g[group].takers; !slices.Contains(list, taker) {
-		g[group] = groupTakers{takers: append(list[max(0, len(list)+1-MaxNamed):], taker)}
+		g[group] = gift{takers: append(list[max(0, len(list)+1-MaxNamed):], taker)}
 	}
 }
