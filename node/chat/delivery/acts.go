@@ -119,7 +119,8 @@ func (ob *outbox) KnownAct(key string) (bool, error) {
 // bytes to the given hash.
 func FileAct(d chat.FileDraft, a Address, content hash.Hash) (Act, error) {
 	fields := [][]byte{[]byte(d.Name), []byte(d.MediaType), content.Sum(nil)}
-	if d.Burn > 0 { // omitted when zero, so the hash matches that of releases without Burn
+	// A zero Burn is left out, so that the hash matches the hash in releases without that field.
+	if d.Burn > 0 {
 		fields = append(fields, history.Uint64Bytes(uint64(d.Burn)))
 	}
 	if d.Screenshot {

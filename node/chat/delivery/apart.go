@@ -27,8 +27,11 @@ func (ru *Rules) keptFrom(r *history.Record, author, reader identity.UserID) *ch
 	if g := chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, author, reader); g != "" {
 		return &chat.PolicyError{Group: g, Type: r.Type, Switch: "guests"}
 	}
+	// A bot may read direct messages, its own messages and those that mention it. It may also
+	// read all messages of an author whose policy allows that. Edits are not checked here,
+	// because an edit goes only to the readers of the edited message.
 	g := ru.Cfg.Policies.Policy(reader).Bot
-	if g == "" || author == reader || r.Kind == identity.Direct || r.Type == chat.TypeEdit || // an edit goes to the readers of the edited message
+	if g == "" || author == reader || r.Kind == identity.Direct || r.Type == chat.TypeEdit ||
 		slices.Contains(r.Talk.Mentions, reader) || ru.Cfg.Policies.Policy(author).BotsRead {
 		return nil
 	}

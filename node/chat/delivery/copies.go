@@ -40,7 +40,9 @@ func (c *copies) Open() error {
 	if at := c.Cfg.Restored; !at.IsZero() && at.UnixMilli() != c.board.Back.Folder {
 		return c.startOver(at, at.UnixMilli())
 	}
-	if c.epochs.Ring.RolledBack() { // the lost messages were acknowledged, and their keys are gone
+	// A keyring that was rolled back has lost messages that it had acknowledged, and their keys
+	// are gone. That needs the same recovery as a restore.
+	if c.epochs.Ring.RolledBack() {
 		return c.startOver(c.Cfg.Clock.Now(), 0)
 	}
 	return nil
@@ -58,7 +60,9 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 		return fmt.Errorf("chat: start over: %w", err)
 	}
 	c.Cfg.Log.Warn("chat: this device was restored from a backup; requesting missing data from the others")
-	c.epochs.Unshown = true // publish the new prekeys, and send requests to all partners
+	// Unshown causes the new prekeys to be published. The next line schedules the resend
+	// requests to all partners.
+	c.epochs.Unshown = true
 	c.progress.lookAgain()
 	return c.board.Save(func(b *epochs.BackRecord) {
 		*b = epochs.BackRecord{Folder: cmp.Or(folder, b.Folder), At: prekey.RestoredAt(c.epochs.Ring.NextPrekey()), Redo: true, Began: c.NowMS(), Elapsed: c.Elapsed()}
@@ -117,7 +121,8 @@ func (c *copies) run(ctx context.Context) error {
 			if err := c.retire(ctx, at); err != nil {
 				return err
 			}
-		case c.board.Back.Retired == 0: // the roster has prekeys of this device that it has forgotten
+		case c.board.Back.Retired == 0:
+			// The roster has prekeys that this device created and has since forgotten.
 			if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
 				return err
 			}
@@ -181,7 +186,8 @@ func (c *copies) requestAllMissing(ctx context.Context) error {
 		if again && !c.requestLost(v) || c.arch.Archives() || c.outbox.mayWriteIn(v) != nil || !c.epochs.Reachable(v) {
 			continue
 		}
-		if again { // start a new epoch, with the partners' new prekeys
+		// A repeated request is sent in a new epoch, which uses the partners' new prekeys.
+		if again {
 			if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(v)); err != nil {
 				return err
 			}
@@ -227,7 +233,8 @@ func (c *copies) requestMissing(ctx context.Context, in identity.Conversation) e
 		n.Have = append(n.Have, c.epochs.Ring.Received(e)...)
 	}
 	n.Have = epochs.Trim(n.Have)
-	among := c.restoreSum(in) // read first: the roster may change while the request is encrypted
+	// The sum is read first, because the roster may change while the request is encrypted.
+	among := c.restoreSum(in)
 	if err := c.epochs.SendRekey(ctx, n, in); err != nil {
 		return err
 	}
@@ -313,12 +320,15 @@ func (c *copies) handleRequest(ctx context.Context, m *envelope.Opened, n conten
 		if err := c.outbox.rekeyAll(ctx, in, m.Device, n); err != nil {
 			return err
 		}
-	} else if len(n.Missing) == 0 { // an empty request: the sender is contacting a restored device, or has finished resending
+	} else if len(n.Missing) == 0 {
+		// An empty request means that the sender is contacting a restored device, or has
+		// finished resending.
 		var asked uint32
 		if c.board.Back.At == 0 {
 			return nil
 		}
-		if c.recs.Read(epochs.RecBackAsked+history.RecordName(in), &asked) && asked >= c.board.Back.At { // already asked, so the sender's answer is complete
+		// If this device has already asked, the empty request marks the end of the sender's answer.
+		if c.recs.Read(epochs.RecBackAsked+history.RecordName(in), &asked) && asked >= c.board.Back.At {
 			defer c.screens.Tell(chat.Update{Kind: chat.UpdateContact})
 			return c.putRecord(epochs.HeardName(in, m.User), c.board.Back.At)
 		}
@@ -400,7 +410,8 @@ func (c *copies) resendToRestored(ctx context.Context, in identity.Conversation,
 		return err
 	}
 	if len(toErase)+len(lacking) > 0 || !c.epochs.InLarge(in) {
-		if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil { // marks the end of the answer
+		// An empty request marks the end of the answer.
+		if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil {
 			return err
 		}
 	}

@@ -111,7 +111,9 @@ func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(
 	f := &follower{fs: fs, id: id, locked: locked, news: make(chan struct{}, 1), ctx: ctx}
 	defer fs.followers.add(f)()
 	view, err := f.refresh()
-	for err == nil && !f.complete && f.seal.Size == 0 { // an empty file, or a delta (changes to an earlier file): there is no last byte to hold back
+	// The size is zero for an empty file, and for a delta (changes to an earlier file). There
+	// is then no last byte to hold back, so wait until the file is complete.
+	for err == nil && !f.complete && f.seal.Size == 0 {
 		if err = f.wait(); err == nil {
 			view, err = f.refresh()
 		}

@@ -133,11 +133,14 @@ func (ib *inbox) Free(ctx context.Context) {
 	if len(shown) == 0 {
 		return
 	}
-	ib.acknowledge(ctx, o) // before the commit, so that the acknowledgement is repeated after a crash
+	// The acknowledgement precedes the commit, so that it is repeated after a crash.
+	ib.acknowledge(ctx, o)
 	if ib.hist.Closed() {
 		return
 	}
-	for _, key := range shown { // a client's cursor may have passed these messages while they were withheld
+	// A client that reads messages in order of arrival may have passed these while they were
+	// withheld. So each gets a new arrival number.
+	for _, key := range shown {
 		if r, err := ib.hist.At(o.T, key); err == nil && r != nil && r.Arrival != 0 && !r.Gone {
 			ib.recs.NoteArrival(o.T, r)
 			ib.hist.Change(o.T, r)

@@ -45,12 +45,17 @@ type Opening struct {
 	shares   map[string]*shareRecord   // archived live-location shares, as updated by this batch
 	seen     map[identity.UserID]int64 // the recLastSeen records that this batch writes
 
-	lateOf      identity.UserID   // sender of the current bundle, if it holds visible content signed with a revoked or expired key
-	keyless     identity.DeviceID // the device whose unknown key the current bundle waits for
-	preview     rooms.Preview     // set if the current bundle is a room update that is held back
-	unverified  bool              // the current bundle is opened only at the user's request
-	unopened    int               // running count for oldKeys.noteUnopened, limited by maxUnopened
-	heldChanged bool              // this batch has changed the set of held-back bundles
+	// endedKeySender is the sender of the current bundle, if that sender's key is revoked or
+	// expired and the bundle is one that the user would miss.
+	endedKeySender identity.UserID
+	keyless        identity.DeviceID // the device whose unknown key the current bundle waits for
+	preview        rooms.Preview     // set if the current bundle is a room update that is held back
+	unverified     bool              // the current bundle is opened only at the user's request
+	// unopened is the number of an archive user's records of bundles that cannot be opened for
+	// lack of a valid sender key. oldKeys.noteUnopened counts them on first need, and adds none
+	// beyond maxUnopened.
+	unopened    int
+	heldChanged bool // this batch has changed the set of held-back bundles
 }
 
 // A pendingPurge is an arrived bundle with the purge record that acknowledges it.
@@ -95,9 +100,9 @@ type inbox struct {
 	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 	policyWaits bool                       // a pending bundle waits for a policy change
 	// An epoch is the period of one sender key, and an epoch start is the bundle that carries
-	// that key. startNeedsEpoch is set when a pending epoch start depends on another epoch, or
-	// on this device's share of another epoch. epochArrived is set when the current batch
-	// opened an epoch.
+	// that key. An epoch start can itself be encrypted with keys from an earlier epoch.
+	// startNeedsEpoch is set when a pending epoch start waits for such keys to arrive.
+	// epochArrived is set when the current batch opened an epoch.
 	startNeedsEpoch, epochArrived bool
 }
 
@@ -128,13 +133,17 @@ func (ib *inbox) FollowRooms(ctx context.Context) {
 
 func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 	if ib.board.MayWrite() != nil {
-		return // a restored copy has replaced this machine, which must not acknowledge the copy's bundles
+		// A copy restored from a backup has replaced this machine. The bundles are now meant
+		// for that copy, so this machine must not acknowledge them.
+		return
 	}
 	o := &Opening{T: ib.hist.Begin()}
 	opened := make(map[bundle.ID]bool, len(batch))
 	for _, ev := range batch {
 		delete(ib.pending, ev.ID)
-		if !opened[ev.ID] { // the keyring detects duplicates only after the batch is committed
+		// A bundle that occurs twice in the batch is skipped here, because the keyring detects
+		// duplicates only after the batch is committed.
+		if !opened[ev.ID] {
 			opened[ev.ID] = true
 			waiting := len(o.later)
 			ib.openOne(ctx, o, ev)
@@ -242,7 +251,8 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case errors.Is(err, envelope.ErrCloned):
 		o.T.Finally(func(ctx context.Context) { ib.copies.handleRollback(ctx, true) })
 		o.done = append(o.done, ev)
-	case errors.Is(err, envelope.ErrKeyGone) && b.Header.Flags&bundle.FlagLive != 0: // a newer live position has arrived
+	case errors.Is(err, envelope.ErrKeyGone) && b.Header.Flags&bundle.FlagLive != 0:
+		// This is a live position, and a newer one has arrived, so it need not be resent.
 		o.done = append(o.done, ev)
 	case errors.Is(err, envelope.ErrKeyGone):
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
@@ -253,7 +263,9 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
-	default: // unknown sender or epoch, a later version, too many at once, or a local fault
+	default:
+		// A retry may succeed. The sender or epoch is unknown, a later version wrote the
+		// message, too many messages are open at once, or there was a local fault.
 		ib.oldKeys.noteUnknown(o, err)
 		o.later = append(o.later, ev)
 	}
@@ -263,11 +275,14 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 // was already used. If a different message used that index, the author's device was rolled back
 // to a backup. Its new messages would be lost, so the author is told.
 func (ib *inbox) handleRepeatedIndex(o *Opening, ev chat.Arrived, at envelope.Ref) {
-	if _, ok := ib.hist.PurgeFor(ev.ID); ok { // accepted just before a crash
+	// A stored purge record shows that this same bundle was accepted just before a crash.
+	if _, ok := ib.hist.PurgeFor(ev.ID); ok {
 		ib.ackDuplicate(o, ev)
 		return
 	}
-	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(at.Epoch) { // an archive user never replies
+	// Nothing is reported for a redelivery of a bundle that this user has processed. An archive
+	// user reports nothing either, because it never sends.
+	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(at.Epoch) {
 		o.done = append(o.done, ev)
 		return
 	}
@@ -305,9 +320,13 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	switch {
 	case err == nil:
 		ib.epochOpened(ctx, o, info)
-		if !info.Opening { // if info.Opening is set, the bundle is for many users; it is kept, as others on this node may need it
+		// A bundle for this device alone is purged. The field info.Opening (unrelated to the
+		// type Opening) marks a bundle that is shared by many members. That one is kept,
+		// because other users of this node may need it.
+		if !info.Opening {
 			ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
-			if sealed.Header.Precedence != b.Header.Precedence { // the original, lower-precedence bundle is no longer needed
+			// If the bundle is a copy with raised precedence, the original is purged too.
+			if sealed.Header.Precedence != b.Header.Precedence {
 				o.purges = append(o.purges, pendingPurge{ev, bundle.NewPurgeRecord(sealed, bundle.PurgeKey(info.PurgeKey))})
 			}
 		}
@@ -321,7 +340,10 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		ib.oneSecret.Keep(o.T, wrong)
 		o.done = append(o.done, ev)
 	case errors.Is(err, epochs.ErrReaderSends):
-		ib.Cfg.Log.Info("chat: an epoch waits that has an archive user as a member", "bundle", ev.ID) // that user may no longer be an archive user
+		// An archive user may not be an ordinary member. The bundle is kept for a retry,
+		// because a policy that has not arrived here yet may have ended that user's archive
+		// role.
+		ib.Cfg.Log.Info("chat: an epoch waits that has an archive user as a member", "bundle", ev.ID)
 		o.later = append(o.later, ev)
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped an epoch start that cannot be decrypted", "bundle", ev.ID, "err", err)
@@ -333,7 +355,9 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 
 // epochOpened records a newly opened epoch and starts watching its tags.
 func (ib *inbox) epochOpened(ctx context.Context, o *Opening, info envelope.EpochInfo) {
-	ib.oneSecret.PassOn(ctx, info) // before the epoch is committed, so that this step is repeated after a crash
+	// The secret is forwarded to the archive user before the epoch is committed, so that this
+	// step is repeated after a crash.
+	ib.oneSecret.PassOn(ctx, info)
 	ib.arch.LetIn(info.Issuer)
 	o.epochs, ib.epochArrived = true, true
 	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
@@ -418,7 +442,8 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 func (ib *inbox) acknowledge(ctx context.Context, o *Opening) {
 	t := ib.hist.Begin()
 	errs := make([]error, len(o.purges))
-	var all sync.WaitGroup // concurrently, so that the purges share one disk sync
+	// The purges run concurrently, so that they share one disk sync.
+	var all sync.WaitGroup
 	for i, p := range o.purges {
 		all.Go(func() { errs[i] = ib.Cfg.Agent.Purge(ctx, p.rec) })
 	}
@@ -475,7 +500,8 @@ func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, rem
 		return all
 	}
 	before := held()
-	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // repeat while there is progress: one bundle may depend on another
+	// Repeat while there is progress, because one bundle may depend on another.
+	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) {
 		for batch := range slices.Chunk(todo, MaxBatch) {
 			if !ib.hist.Closed() {
 				ib.oldKeys.whileReleasing(from, func() { ib.openBatch(ctx, batch) })

@@ -83,7 +83,9 @@ func (pr *progress) dropDepartedReaders(ctx context.Context, r *history.Record) 
 	}
 	gone := func(d history.DeviceRecord) bool { return !d.Own && !still[d.User] && states[d.User] == "" }
 	remaining := slices.DeleteFunc(slices.Clone(r.Devices), gone)
-	if len(still) == 0 || len(remaining) == len(r.Devices) || r.Sole && gone(r.Devices[0]) { // with a sole reader, a purge is the receipt of Devices[0]
+	// If the message has a sole reader, the bundle's purge counts as the receipt of Devices[0].
+	// So that entry must stay in its place.
+	if len(still) == 0 || len(remaining) == len(r.Devices) || r.Sole && gone(r.Devices[0]) {
 		return nil
 	}
 	r.Devices = remaining

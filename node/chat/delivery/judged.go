@@ -29,7 +29,9 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 		case pr.people.RevokedThere(r.To()):
 			fail = history.FailRevoked
 		case r.State == chat.StateFailed && r.Fail == history.FailRevoked:
-			state, pr.Regrouped = chat.StateQueued, true // re-encrypted if the recipient's devices are new
+			// The recipient has returned. Regrouped schedules a search that re-encrypts the
+			// message if the recipient's devices are new.
+			state, pr.Regrouped = chat.StateQueued, true
 		default:
 			continue
 		}
@@ -89,7 +91,10 @@ func (pr *progress) stranded(r *history.Record) bool {
 		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
 	}
 	if r.Unreceipted() && pr.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered {
-		return false // the next position follows anyway, and all users who share positions would send new keys at once
+		// A measured live position is not re-encrypted on a slow channel. The next position
+		// follows anyway, and all users who share positions would otherwise send new keys at
+		// once.
+		return false
 	}
 	states := r.States()
 	return slices.ContainsFunc(pr.outbox.addressees(r), func(u identity.UserID) bool {
@@ -129,5 +134,6 @@ func (pr *progress) unarchived(r *history.Record) bool {
 		return false
 	}
 	info, ok := pr.epochs.Ring.Info(r.Sealed.Epoch)
-	return ok && pr.arch.LacksReader(info.Members, max(r.SentMS, int64(min(info.Sent, 1<<62)))) // recipients check the dates of both the message and its key, so use the later
+	// Recipients check the dates of both the message and its key, so the later date decides.
+	return ok && pr.arch.LacksReader(info.Members, max(r.SentMS, int64(min(info.Sent, 1<<62))))
 }

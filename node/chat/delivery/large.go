@@ -19,7 +19,8 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	case err == nil:
 		ib.epochOpened(ctx, o, info)
 	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
-	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead): // these errors concern the direct conversation that carries the message
+	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead):
+		// These errors concern the direct conversation that carries the message, not the room.
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
 	default:
 		ib.epochs.Ring.Refuse(m)
@@ -45,7 +46,8 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 			return false
 		}
 		if ib.epochs.IsArchive(j.Epoch) {
-			m.Inner.Sent = uint64(max(0, ib.NowMS()-b.Hop.AgeDuration().Milliseconds())) // a joint message has no timestamp
+			// A joint message has no timestamp, so its send time is estimated from the bundle's age.
+			m.Inner.Sent = uint64(max(0, ib.NowMS()-b.Hop.AgeDuration().Milliseconds()))
 			if err := ib.queue.takeArchive(ctx, o, ev, b, m); !errors.Is(err, envelope.ErrMalformed) {
 				o.T.Err = errors.Join(o.T.Err, err)
 			}

@@ -55,7 +55,9 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 		lt.eraseContent(t, r, r.State)
 		t.Then(func() { lt.screens.Changed(r) })
 	case endsUndelivered:
-		t.Add(lt.undelivered.outboxDrops(r)...) // the message stays in the outgoing index, for the list of failures
+		// Only the unsent bundles are deleted. The message stays in the index of undelivered
+		// messages, so that it appears in the list of failures.
+		t.Add(lt.undelivered.outboxDrops(r)...)
 		lt.noteExpired(t, r)
 		t.Then(func() { lt.undelivered.track(r.Msg, false) })
 	case endsUnread:
@@ -220,7 +222,8 @@ func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due 
 func (lt *Lifetimes) repairLiveRow(t *history.Tx, r *history.Record) error {
 	lt.hist.Watch.Stored(r)
 	lt.remarks.Mend(t, r)
-	if r.Gone { // a crash may have come before the key was shredded
+	// The content is erased, but a crash may have come before the row's key was destroyed.
+	if r.Gone {
 		return lt.hist.ShredLeft(t, r.Msg)
 	}
 	return nil

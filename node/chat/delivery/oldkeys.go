@@ -41,9 +41,9 @@ func (ks *oldKeys) holdsBack(o *Opening, m *envelope.Opened) bool {
 	st, _ := ks.epochs.Standing.Of(m.Device)
 	t := m.Inner.Type
 	if st > standing.InTime && (isVisible(t) || t == content.TypeRoom || t == content.TypeStart) {
-		o.lateOf = m.User
+		o.endedKeySender = m.User
 	}
-	if st == standing.Stale && !o.lateOf.IsZero() {
+	if st == standing.Stale && !o.endedKeySender.IsZero() {
 		o.keyless = m.Device
 	}
 	if archive := st != standing.None && ks.epochs.IsArchive(m.Epoch); archive || st != standing.Replaced && st != standing.Late {
@@ -58,7 +58,7 @@ func (ks *oldKeys) holdsBack(o *Opening, m *envelope.Opened) bool {
 		p := rooms.PreviewOf(ks.rooms, m)
 		o.preview = p
 		if !p.More && len(p.Removes) == 0 {
-			o.lateOf = identity.UserID{} // nobody misses it
+			o.endedKeySender = identity.UserID{} // nobody misses it
 		}
 		ks.epochs.Standing.Believed = replaced && (asked || !p.More && len(p.Removes) > 0)
 		return !ks.epochs.Standing.Believed
@@ -118,15 +118,15 @@ func (ks *oldKeys) noteUnknown(o *Opening, err error) {
 	if unknown, ok := errors.AsType[*envelope.UnknownDevice](err); ok {
 		o.keyless = unknown.Device
 		if st, chain := ks.epochs.Standing.Of(unknown.Device); st != standing.None {
-			o.lateOf = chain.Leaf().UserID()
+			o.endedKeySender = chain.Leaf().UserID()
 		}
 	}
 }
 
 // noteHeld keeps count of what is held back, after each attempt to open a bundle.
 func (ks *oldKeys) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
-	from, preview := o.lateOf, o.preview
-	o.lateOf, o.preview = identity.UserID{}, rooms.Preview{}
+	from, preview := o.endedKeySender, o.preview
+	o.endedKeySender, o.preview = identity.UserID{}, rooms.Preview{}
 	old, was := ks.heldBack[ev.ID]
 	is := waits && !from.IsZero() && ks.rules.separatingGroup(from) == "" && (was || len(ks.heldBack) < chat.MaxPending)
 	if is == was && (!is || slices.Equal(old.Removes, preview.Removes)) {
@@ -153,7 +153,7 @@ const strangerAfter = 600
 // noteStranger notes since when a bundle waits for a device that this node has never known as
 // valid. It may have been revoked before its certificate came.
 func (ks *oldKeys) noteStranger(o *Opening, ev chat.Arrived) {
-	if _, known := ks.strangers[ev.ID]; !known && o.keyless != (identity.DeviceID{}) && o.lateOf.IsZero() && len(ks.strangers) < chat.MaxPending {
+	if _, known := ks.strangers[ev.ID]; !known && o.keyless != (identity.DeviceID{}) && o.endedKeySender.IsZero() && len(ks.strangers) < chat.MaxPending {
 		ks.strangers[ev.ID] = ks.Elapsed()
 	} else if o.keyless == (identity.DeviceID{}) {
 		delete(ks.strangers, ev.ID)

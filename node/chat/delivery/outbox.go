@@ -110,7 +110,8 @@ func (ob *outbox) Send(ctx context.Context, a Address, act Act, fill func(r *his
 		return nil, false, err
 	}
 	if err := ob.advance(ctx, r); errors.Is(err, chat.ErrFull) && !r.Taken() {
-		return nil, false, ob.withdraw(ctx, r, err) // a full node refuses new messages rather than lose accepted ones
+		// A node whose store is full refuses new messages, so that it does not lose accepted ones.
+		return nil, false, ob.withdraw(ctx, r, err)
 	} else if err != nil && !history.Quiet(err) {
 		ob.Cfg.Log.Warn("chat: a message stays queued", "err", err) // the message is durable, and is retried automatically
 	}
@@ -194,7 +195,9 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
 			ob.undelivered.track(r.Msg, r.Unsent())
 		}
-		if old := r.Replaces; old != nil { // if r's bundle has already replaced the old one, the agent makes no purge record
+		// The previous live position is purged. If r's bundle has already replaced it in the
+		// mesh, the agent makes no purge record.
+		if old := r.Replaces; old != nil {
 			r.Replaces = nil
 			ob.PurgeOwn(ctx, *old)
 		}
@@ -335,7 +338,9 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 	if r.Kind == identity.Direct {
 		return out
 	}
-	for _, u := range ob.addressees(r) { // the message is encrypted again when their keys arrive; see progress.stranded
+	// A recipient without known keys gets an entry without a device. The message is encrypted
+	// again when the keys arrive; see progress.stranded.
+	for _, u := range ob.addressees(r) {
 		if !sealedFor[u] {
 			out = append(out, history.DeviceRecord{User: u})
 		}
@@ -353,7 +358,9 @@ func (ob *outbox) submitAll(ctx context.Context, r *history.Record) error {
 			return err
 		}
 	}
-	ob.epochs.RaiseWraps(ctx, r.Sealed.Epoch, r.Prec) // after the message, which most readers can already decrypt
+	// The bundles that carry the epoch's key are raised to the message's precedence. That is
+	// done after submitting the message, because most readers already have the key.
+	ob.epochs.RaiseWraps(ctx, r.Sealed.Epoch, r.Prec)
 	return nil
 }
 

@@ -59,7 +59,9 @@ func (p *Pins) All() (ids []chat.MessageID) {
 		ids = append(ids, msgs...)
 	}
 	slices.SortFunc(ids, func(a, b chat.MessageID) int { return slices.Compare(a[:], b[:]) })
-	return slices.Compact(ids) // a message may pin both a delta (changes to an earlier file) and the whole file
+	// IDs can repeat, because a message may pin both a delta (changes to an earlier file) and
+	// the whole file.
+	return slices.Compact(ids)
 }
 
 // Of lists the blobs that a message needs.

@@ -45,7 +45,8 @@ func (l provenLeaves) AppendProven(dst []byte, i int) ([]byte, error) {
 const (
 	encryptMemory = 10 << 20
 	decryptMemory = 2 << 20
-	unpackMemory  = 10 << 20 // the sender chooses the zstd window
+	// unpackMemory is for decompression. It must fit the zstd window, which the sender chooses.
+	unpackMemory = 10 << 20
 )
 
 func readMemory(packed bool) int64 {
@@ -82,7 +83,9 @@ type plainFile struct {
 func newPlainFile(ctx context.Context, packed bool, write func(context.Context, io.Writer) error) *plainFile {
 	ctx, stop := context.WithCancel(ctx)
 	f := &plainFile{stop: stop, write: func(w io.Writer) error {
-		release, err := memory.Hold(ctx, readMemory(packed)) // not earlier: newPlainFile is called under the user's lock
+		// Memory is reserved only when reading starts. Reserving it may wait, and newPlainFile
+		// is called under the user's lock.
+		release, err := memory.Hold(ctx, readMemory(packed))
 		if err != nil {
 			return err
 		}

@@ -140,7 +140,9 @@ func (pr *progress) purgedRecord(ctx context.Context, r *history.Record, id bund
 		return nil
 	default:
 		r.File.Arrived = true
-		r.Devices[0].Got, r.Devices[0].File = true, true // a device that knows the file's key has decrypted the message
+		// A reader can purge the file's bundle only after decrypting the message. So this
+		// purge confirms both the message and the file.
+		r.Devices[0].Got, r.Devices[0].File = true, true
 	}
 	t := pr.hist.Begin()
 	pr.delivered(t, r)

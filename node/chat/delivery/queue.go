@@ -161,7 +161,8 @@ func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record
 			r.Arch.About = about
 		}
 		if old != nil && old.File != nil && !old.File.Done && !old.Gone && !qu.feedsArchive(m.User) {
-			old.Arch.Due = qu.Elapsed() // stop waiting: the rest of the file will not arrive
+			// The rest of a recalled file will not arrive, so its entry stops waiting for it.
+			old.Arch.Due = qu.Elapsed()
 			qu.hist.Change(o.T, old)
 		}
 	}
@@ -245,7 +246,8 @@ func (qu *queue) eachQueued(do func(r *history.Record) bool) error {
 		r, err := qu.hist.Get(chat.MessageID(p.Value))
 		switch {
 		case errors.Is(err, chat.ErrNotFound), errors.Is(err, history.ErrUnreadable):
-			continue // its key never became durable, so the bundle is delivered again
+			// The row's key never became durable, so the row's bundle is delivered again.
+			continue
 		case err != nil:
 			return err
 		case r.Arch == nil || r.Gone:
@@ -330,7 +332,9 @@ func (qu *queue) archiveDone(t *history.Tx, r *history.Record) {
 		r.Arch.Room = nil
 	}
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: qu.hist.ExpiryKey(r)})
-	r.Ends, r.Run = qu.Elapsed()+int64(qu.Cfg.MaxTTL/time.Second), qu.naps.Began() // recognise duplicates for as long as they can arrive
+	// The row stays without its content for the maximum lifetime, so that duplicates are
+	// recognised for as long as they can arrive.
+	r.Ends, r.Run = qu.Elapsed()+int64(qu.Cfg.MaxTTL/time.Second), qu.naps.Began()
 	qu.lifetimes.eraseContent(t, r, chat.StateDelivered)
 	t.Add(qu.hist.ExpiryOp(r))
 }

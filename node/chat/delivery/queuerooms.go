@@ -96,7 +96,8 @@ func (qu *queue) enterRoom(o *Opening, in identity.Conversation, r *history.Reco
 	qu.batch.states[in] = state
 	delete(qu.queued, in)
 	o.T.Finally(func(context.Context) { qu.queued[in] = state })
-	if state.Default { // a default room's state was sent ahead of the room's messages, so queue it at once
+	// A default room's state is sent ahead of the room's messages, so it is queued at once.
+	if state.Default {
 		qu.placeArchive(o, r)
 		return
 	}

@@ -22,7 +22,9 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	if !r.Out || r.Synced || r.Gone || r.State == chat.StateRecalled || ob.lifetimes.StateOf(r) == chat.StateExpired {
 		return fmt.Errorf("chat: this message cannot be recalled: %w", chat.ErrState)
 	}
-	if err := ob.remarks.Withdraw(ctx, r); err != nil { // this comes first, because after a crash nothing would find the message's edits
+	// The message's edits are withdrawn first. If the message were erased first and the node
+	// crashed, nothing would find them.
+	if err := ob.remarks.Withdraw(ctx, r); err != nil {
 		return err
 	}
 	var fileBlob *history.SealedRecord

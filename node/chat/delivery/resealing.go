@@ -19,7 +19,8 @@ const maxResealed = 500
 // new key) for the conversation and re-encrypts the messages that the device has not
 // acknowledged.
 func (ob *outbox) rekey(ctx context.Context, c identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
-	ob.epochs.Offered[device] = n.Prekeys // untrusted: their signatures are checked on use
+	// The offered prekeys are not trusted yet. Their signatures are checked when they are used.
+	ob.epochs.Offered[device] = n.Prekeys
 	if err := ob.epochs.Renew(c); err != nil {
 		return err
 	}
@@ -106,7 +107,9 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	if sole && r.Taken() {
 		ob.PurgeOwn(ctx, old)
 	}
-	if (sole || changes) && r.Taken() && oldBlob != nil { // the whole file has replaced the delta (changes to an earlier file)
+	// The file's old bundle is also purged if it was a delta (changes to an earlier file),
+	// because the whole file has replaced it.
+	if (sole || changes) && r.Taken() && oldBlob != nil {
 		ob.PurgeOwn(ctx, *oldBlob)
 	}
 	ob.screens.Changed(r)

@@ -64,7 +64,8 @@ func (lt *Lifetimes) stopSendingSaved(t *history.Tx, r *history.Record) {
 // message and the saved copy of its file share one blob.
 func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 	for _, id := range fs.pins.holders(root) {
-		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root { // otherwise the row belongs to another user
+		// The pins include other users' messages. Those cannot be read here, and are skipped.
+		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root {
 			out = append(out, r)
 		}
 	}

@@ -41,7 +41,9 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
-	case errors.Is(err, errLate) && visible: // our clock may be wrong: keep the bundle until it expires by age or the clock is corrected
+	case errors.Is(err, errLate) && visible:
+		// The message looks expired, but this node's clock may be wrong. The bundle is kept
+		// until it expires by its age, or until the clock is corrected.
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
@@ -54,7 +56,9 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 		return
 	case errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped content that is malformed", "bundle", ev.ID)
-		ib.epochs.Ring.Refuse(m) // otherwise a receipt for other messages would also cover this message
+		// The keyring must forget the message. Otherwise a receipt for other messages would
+		// also cover this one.
+		ib.epochs.Ring.Refuse(m)
 		o.done = append(o.done, ev)
 		return
 	case err != nil:
@@ -75,7 +79,9 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 		if !held {
 			return
 		}
-		o.purges = o.purges[:len(o.purges)-1] // the purge would acknowledge the message, so its record is stored but not released
+		// The purge would acknowledge a withheld message, so the purge record is stored but not
+		// released.
+		o.purges = o.purges[:len(o.purges)-1]
 	}
 	o.done = append(o.done, ev)
 	if visible && !held {
@@ -103,8 +109,10 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return ib.confirmations.takeTally(o, m)
 	case t == content.TypeRecall:
 		return ib.recalls.takeRecall(o, m)
-	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKeys.oldKey(m): // the sender's key is revoked or expired
-		return nil // no answer can be sent to that device any more
+	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKeys.oldKey(m):
+		// These types ask for an answer. The sender's key is revoked or expired, so no answer
+		// can be sent to that device any more.
+		return nil
 	case t == content.TypeNeedRekey:
 		return ib.takeNeedRekey(o, m)
 	case t == content.TypeWhole:

@@ -16,7 +16,7 @@ import (
 const rekeyPause = 24 * time.Hour
 
 // RekeyDue is a persistent rate limit. It returns true at most once per rekeyPause for each
-// value of its argument.
+// value of its argument, which names the party that is limited.
 func (ep *Epochs) RekeyDue(who string) bool {
 	name := history.RecAsked + who
 	var last int64
@@ -60,7 +60,8 @@ func (ep *Epochs) SendRekey(ctx context.Context, n content.NeedRekey, c identity
 	if err != nil {
 		return err
 	}
-	for _, b := range raw[max(0, len(raw)-2):] { // the current one and the next
+	// Only the current prekey and the next one are sent.
+	for _, b := range raw[max(0, len(raw)-2):] {
 		p, err := identity.ParsePrekey(b)
 		if err != nil {
 			return err

@@ -27,7 +27,7 @@ type BackRecord struct {
 	Redo    bool   `cbor:"4,keyasint,omitempty"` // undelivered messages have yet to be re-encrypted
 	Old     int64  `cbor:"5,keyasint,omitempty"` // when the machine that this one replaced reappeared, in Unix ms
 	Began   int64  `cbor:"6,keyasint,omitempty"` // when this device last reset its keys after a restore, in Unix ms
-	Elapsed int64  `cbor:"7,keyasint,omitempty"` // the same in seconds of Clock.Elapsed
+	Elapsed int64  `cbor:"7,keyasint,omitempty"` // the same moment as Began, in seconds of Clock.Elapsed
 }
 
 // Names and name prefixes of the records about restores.

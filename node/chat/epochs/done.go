@@ -44,6 +44,10 @@ func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat
 }
 
 // markDone records that user has processed a bundle, and reports whether all readers have.
+//
+// It changes only memory. w.doneBy holds the changes to bucketDone that Flush has yet to write,
+// and a nil entry there tells Flush to delete the stored entry. w.consumed holds the bundles
+// that all readers have finished recently, because events about them may still be queued.
 func (w *Watched) markDone(user identity.UserID, id bundle.ID, readers []identity.UserID) (all bool) {
 	if !slices.ContainsFunc(readers, func(u identity.UserID) bool { return u != user }) {
 		return true
@@ -59,10 +63,14 @@ func (w *Watched) markDone(user identity.UserID, id bundle.ID, readers []identit
 	all = !slices.ContainsFunc(readers, func(u identity.UserID) bool { return !slices.Contains(done, u) })
 	switch {
 	case all && len(w.doneBy[id]) > 0 && w.stored(id) == nil:
+		// The entry was never stored, so Flush has nothing to delete.
 		delete(w.doneBy, id)
 	case all:
+		// Flush deletes the stored entry.
 		w.doneBy[id] = nil
-	case !again && len(w.doneBy) < chat.MaxPending: // else it is delivered once more
+	case !again && len(w.doneBy) < chat.MaxPending:
+		// If the table is full, this user is not recorded, and processes the bundle again when
+		// it is redelivered.
 		w.doneBy[id] = done
 	}
 	if all && len(w.consumed[0]) < 4*chat.MaxPending {
@@ -71,6 +79,7 @@ func (w *Watched) markDone(user identity.UserID, id bundle.ID, readers []identit
 	return all
 }
 
+// done returns the users who have processed a bundle, including those not stored yet.
 func (w *Watched) done(id bundle.ID) []identity.UserID {
 	if users, ok := w.doneBy[id]; ok {
 		return users
@@ -78,8 +87,10 @@ func (w *Watched) done(id bundle.ID) []identity.UserID {
 	return w.stored(id)
 }
 
+// stored returns the users that bucketDone lists for a bundle.
 func (w *Watched) stored(id bundle.ID) (users []identity.UserID) {
-	value, _ := w.cfg.Store.Get(bucketDone, string(id[:])) // if unreadable, the bundle is processed again
+	// If the entry is unreadable, it lists nobody, and the bundle is processed again.
+	value, _ := w.cfg.Store.Get(bucketDone, string(id[:]))
 	for ; len(value) >= len(identity.UserID{}); value = value[len(identity.UserID{}):] {
 		users = append(users, identity.UserID(value))
 	}
@@ -94,12 +105,13 @@ func (w *Watched) Had(user identity.UserID, id bundle.ID) bool {
 }
 
 // Flush stores which users have processed which bundles. Most bundles need no entry, because
-// all their readers have processed them by then.
+// all their readers have processed them by then. Once a minute, Flush also starts a new set of
+// recently consumed bundles in w.consumed, and drops the older of the two sets.
 func (w *Watched) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	news := maps.Clone(w.doneBy)
-	if now := w.cfg.Clock.Elapsed(); now-w.turned >= time.Minute {
-		w.consumed, w.turned = [2]map[bundle.ID]bool{{}, w.consumed[0]}, now
+	if now := w.cfg.Clock.Elapsed(); now-w.rotatedAt >= time.Minute {
+		w.consumed, w.rotatedAt = [2]map[bundle.ID]bool{{}, w.consumed[0]}, now
 	}
 	w.mu.Unlock()
 	ops, err := w.sweep(ctx)

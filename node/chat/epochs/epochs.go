@@ -165,7 +165,9 @@ func (ep *Epochs) unconfirmed(id envelope.EpochID) bool {
 // has its wraps. After an error or a crash the keyring does not use the epoch.
 func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []envelope.Recipient, p bundle.Precedence) (envelope.EpochID, error) {
 	if err := ep.board.MayWrite(); err != nil {
-		return envelope.EpochID{}, err // partners would reply in an epoch that the restored machine cannot read
+		// This machine was replaced by a restored one. If it started an epoch, the other
+		// members would reply in that epoch, which the restored machine cannot read.
+		return envelope.EpochID{}, err
 	}
 	opts := envelope.EpochOptions{
 		Group: c, Border: ep.people.borderOf(c),
@@ -279,7 +281,8 @@ func (ep *Epochs) ConfirmWrap(id bundle.ID) bool {
 	}
 	delete(ep.Wraps, id)
 	if err := ep.recs.PutRecord(history.RecWrap+id.String(), nil); err != nil {
-		ep.Cfg.Log.Warn("chat: forget epoch start", "err", err) // forgotten at the next unlocking
+		// The stored record remains, and is deleted at a later login.
+		ep.Cfg.Log.Warn("chat: forget epoch start", "err", err)
 	}
 	return true
 }
@@ -295,7 +298,8 @@ func (ep *Epochs) ForgetEpochs() error {
 		if _, ok := ep.Ring.Info(id); ok || ep.Ring.Later(id) {
 			continue
 		}
-		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} { // RecTags last: this loop finds the epoch by it
+		// RecTags is deleted last, because the outer loop finds the epoch by that record.
+		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} {
 			if err := ep.recs.Forget(prefix + id.String()); err != nil {
 				return err
 			}
@@ -356,7 +360,7 @@ type Epochs struct {
 	Ring    *envelope.Keyring                             // nil once the user is locked
 	Offered map[identity.DeviceID][]identity.PrekeyBundle // prekeys received within rekey requests
 	Wraps   map[bundle.ID]wrapRecord                      // own wraps that are not acknowledged
-	Unshown bool                                          // publishing the prekeys is pending; see ShowAgain
+	Unshown bool                                          // publishing the prekeys has failed or is still to do; ShowAgain retries it
 
 	Standing standing.Judge // judges revoked and expired devices, for the bundle being opened
 

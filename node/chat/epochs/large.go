@@ -45,7 +45,9 @@ func (ep *Epochs) supportsLargeEpochs(u identity.UserID) bool {
 // epoch's secret can be sent, which is cheaper than a wrap. It uses only epochs whose members
 // are all recipients.
 func (ep *Epochs) directEpochs(to []envelope.Recipient) map[identity.DeviceID]envelope.EpochID {
-	all := []envelope.Member{{User: ep.User, Device: ep.Device}} // members of every such epoch
+	// This device, the user's other devices and the archive's devices are members of every such
+	// epoch.
+	all := []envelope.Member{{User: ep.User, Device: ep.Device}}
 	of := map[identity.UserID][]envelope.Member{}
 	for _, r := range to {
 		if m := (envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags}); r.User == ep.User || r.Flags != 0 {
@@ -67,7 +69,9 @@ func (ep *Epochs) directEpochs(to []envelope.Recipient) map[identity.DeviceID]en
 
 // startLarge is startEpoch for a large room.
 func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts envelope.EpochOptions, p bundle.Precedence) (envelope.EpochID, error) {
-	if err := ep.HandOver(ctx); err != nil { // the store has room for the bundles of only one epoch start at a time
+	// The store has room for the bundles of only one epoch start at a time, so those of an
+	// earlier start are submitted first.
+	if err := ep.HandOver(ctx); err != nil {
 		return envelope.EpochID{}, err
 	}
 	direct := ep.directEpochs(to)

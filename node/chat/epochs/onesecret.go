@@ -45,7 +45,9 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 			continue
 		}
 		if d, ok := x.Cfg.Roster.Device(m.Device); ok {
-			if r, ok := x.epochs.Recipient(d, 0); ok && r.Abroad.Network.IsZero() { // each network's members serve its own archive
+			// An archive user of a federated network is left out. The members of that network
+			// forward the secret to their own archive user.
+			if r, ok := x.epochs.Recipient(d, 0); ok && r.Abroad.Network.IsZero() {
 				to = append(to, r)
 			}
 		}
@@ -94,7 +96,9 @@ func (x *OneSecret) Keep(t *history.Tx, wrong *envelope.WrongSecret) {
 		rec.User = d.User
 	}
 	rec.Count++
-	if !x.proofVerifies(wrong.Issuer.String(), rec.Proof) { // never replace a verifiable proof, which a later start could otherwise displace
+	// A verifiable proof is never replaced. Otherwise the device could displace it with a later
+	// epoch start that proves nothing.
+	if !x.proofVerifies(wrong.Issuer.String(), rec.Proof) {
 		rec.Proof = wrong.Proof
 	}
 	x.recs.Set(t, name, rec)

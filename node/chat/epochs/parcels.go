@@ -52,7 +52,8 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: ep.parcelKey(i)})
 		var p parcel
 		if ep.hist.GetValue(ep.parcelKey(i), &p) != nil {
-			continue // lost on disk; the readers recover as if the mesh had lost it
+			// The parcel was lost on disk. Its readers recover as if the mesh had lost the bundle.
+			continue
 		}
 		b, err := bundle.Parse(p.Bundle)
 		if err == nil && b.Header.Flags&bundle.FlagArchive != 0 {

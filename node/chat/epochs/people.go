@@ -172,7 +172,8 @@ func (pp *People) Revoked() (since time.Time, is bool) {
 	since = pp.Cfg.Roster.RevokedAt(pp.User)
 	b, err := identity.Marshal(since.UnixMilli())
 	if err == nil {
-		err = pp.recs.PutRecord(recRevoked, b) // later revocations of others must not move it
+		// The time is stored so that later revocations of other users cannot change it.
+		err = pp.recs.PutRecord(recRevoked, b)
 	}
 	if err != nil {
 		pp.Cfg.Log.Warn("chat: cannot record a revocation", "err", err)

@@ -62,7 +62,8 @@ func (ar *Archive) Load() error {
 	if err == nil {
 		err = ar.recs.PutRecord(RecArchive, b)
 	}
-	if err != nil && !errors.Is(err, chat.ErrFull) { // on a full disk, the policy is read again next time
+	// A full disk is not an error here, because the next Load reads the policy again.
+	if err != nil && !errors.Is(err, chat.ErrFull) {
 		return fmt.Errorf("note who archives: %w", err)
 	}
 	ar.State = *next

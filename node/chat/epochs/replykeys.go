@@ -48,11 +48,14 @@ func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.Device
 		return
 	}
 	if rk.epochs.OfEpoch(e).Kind == chat.KindRoom {
-		return // each key would travel to all members, and help only if none is offline
+		// No reply keys are offered in a room. Each key would travel to all members, and the
+		// keys would help only if no member is offline.
+		return
 	}
 	t.Finally(func(ctx context.Context) {
 		if err := rk.send(ctx, e, to, most); err != nil && !history.Quiet(err) {
-			rk.Cfg.Log.Warn("chat: offer a reply key", "err", err) // the next epoch brings another chance
+			// The key is not retried, because the next epoch prompts another offer.
+			rk.Cfg.Log.Warn("chat: offer a reply key", "err", err)
 		}
 	})
 }
@@ -71,7 +74,8 @@ func (rk *ReplyKeys) send(ctx context.Context, e envelope.EpochID, to identity.D
 	if err != nil || keys == nil {
 		return err
 	}
-	if err := rk.epochs.Watch(ctx); err != nil { // before it can be used
+	// The key's tag (bundle address) must be watched before the other device can use the key.
+	if err := rk.epochs.Watch(ctx); err != nil {
 		return err
 	}
 	return rk.sendKeys(ctx, e, keys)
@@ -100,7 +104,8 @@ func (rk *ReplyKeys) Take(t *history.Tx, m *envelope.Opened) error {
 	}
 	t.Finally(func(ctx context.Context) {
 		if err := rk.startWithReplyKeys(ctx, c); err != nil && !history.Quiet(err) {
-			rk.Cfg.Log.Warn("chat: start an epoch with reply keys", "err", err) // the next message tries again
+			// The next message to the conversation tries to start the epoch again.
+			rk.Cfg.Log.Warn("chat: start an epoch with reply keys", "err", err)
 		}
 	})
 	return nil

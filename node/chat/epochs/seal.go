@@ -44,7 +44,10 @@ func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Prece
 	}
 	key, flags := bundle.PurgeKey(d.PurgeKey()), ep.flags(e, in.Type, live)
 	var s series
-	if flags == bundle.FlagLive && !d.ReaderPurges() { // archives and sole readers need the purge record
+	// A live position joins a series, in which each bundle replaces the previous one without a
+	// purge record. That is not possible with an archive user or a sole reader, who need the
+	// purge record.
+	if flags == bundle.FlagLive && !d.ReaderPurges() {
 		s = ep.nextInSeries(before, d.Tag(), life)
 		key = s.purgeKey()
 	}
@@ -74,7 +77,9 @@ func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Prece
 func (ep *Epochs) flags(e envelope.EpochID, kind envelope.Type, live bool) bundle.Flags {
 	flags := ep.ArchiveFlags(e)
 	switch {
-	case ep.Cfg.Unmarked || ep.Crosses(e): // the other network may be configured not to mark bundles
+	case ep.Cfg.Unmarked || ep.Crosses(e):
+		// Bundles for a federated network stay unmarked too, because that network may be
+		// configured not to mark bundles.
 	case live:
 		flags |= bundle.FlagLive
 	case kind == content.TypeReceipt, kind == content.TypeRead, kind == content.TypeComplete, kind == content.TypeTally, kind == content.TypeMark:
@@ -141,7 +146,8 @@ func (ep *Epochs) SendJoint(ctx context.Context, e envelope.EpochID, kind envelo
 	if err != nil {
 		return fmt.Errorf("chat: seal: %w", err)
 	}
-	var key bundle.PurgeKey // random and discarded: the bundle is never purged
+	// The purge key is random and is not kept, because a joint message is never purged.
+	var key bundle.PurgeKey
 	rand.Read(key[:])
 	h, err := ep.Header(s.Tag, p, life, key, bundle.KindMessage, ep.flags(e, kind, false))
 	if err != nil {

@@ -51,7 +51,8 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 			return fmt.Errorf("write watched tags: %w", err)
 		}
 	}
-	ep.Watched.watchForArchive(keep) // before the tags are announced to neighbours
+	// The agent must know the archive's tags before Change announces them to neighbours.
+	ep.Watched.watchForArchive(keep)
 	ep.Watched.Change(ep.User, add, remove)
 	return nil
 }

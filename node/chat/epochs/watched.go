@@ -39,8 +39,8 @@ type Watched struct {
 	swept  time.Duration                   // last sweep of bucketDone, by Clock.Elapsed
 	// consumed holds the multi-user bundles that were completed in this minute and the previous
 	// one. Events about them may still be queued.
-	consumed [2]map[bundle.ID]bool
-	turned   time.Duration // when consumed was last rotated
+	consumed  [2]map[bundle.ID]bool
+	rotatedAt time.Duration // when consumed was last rotated
 }
 
 // NewWatched returns an empty Watched. Load fills it.
@@ -69,7 +69,8 @@ func (w *Watched) Load() error {
 				kept = append(kept, tag)
 			}
 		}
-		w.watchForArchive(kept) // before the tags are announced to neighbours
+		// The agent must know the archive's tags before Change announces them to neighbours.
+		w.watchForArchive(kept)
 		w.Change(user, tags, nil)
 	}
 	return nil

@@ -36,10 +36,10 @@ const (
 )
 
 // Values of KindOpen. They are unencrypted, so they can be counted after the user's keys are
-// lost. Releases 1 and 2 write only the first, and read neither.
+// lost. Releases 1 and 2 write only OpenUnsent, and never read the value.
 const (
 	OpenUnsent = 1
-	OpenSent   = 2 // the agent has it for every recipient
+	OpenSent   = 2 // the mesh agent has the message's bundles for every recipient
 )
 
 // KindArchive + order (8 B) is an entry of the archive queue. The value is the message ID.
@@ -99,7 +99,8 @@ func (h *History) Sum(r *Record) [16]byte {
 		parts = append(parts, r.Talk.About.Bytes())
 	}
 	if r.Item != nil {
-		body, _ := r.Item.Encode() // it was parsed
+		// The item was parsed earlier, so encoding it cannot fail.
+		body, _ := r.Item.Encode()
 		parts = append(parts, body)
 	}
 	return h.Name(nameSum, parts...)

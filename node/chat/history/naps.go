@@ -44,7 +44,9 @@ func NewNaps(store chat.Store, clock chat.Clock) *Naps {
 	n.Began = sync.OnceValue(func() int64 {
 		began := max(2, clock.Elapsed().Milliseconds())
 		if list, err := n.After(began - 1); err == nil && len(list) > 0 {
-			began = list[len(list)-1].began + 1 // a crash has set Clock.Elapsed back
+			// A crash has set Clock.Elapsed back. This run must still sort after the last
+			// recorded one.
+			began = list[len(list)-1].began + 1
 		}
 		return began
 	})
@@ -173,7 +175,8 @@ func (n Nap) age(r *Record) {
 		r.Ends -= n.off
 	}
 	if r.BurnEnds > 0 && r.BurnEnds-r.Burn < n.began/1000 {
-		r.BurnEnds = max(1, r.BurnEnds-n.off) // 0: none
+		// The result is at least 1, because 0 means that no burn timer runs.
+		r.BurnEnds = max(1, r.BurnEnds-n.off)
 	}
 	for i := range r.Past {
 		n.move(&r.Past[i].At, time.Second)

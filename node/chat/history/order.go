@@ -21,7 +21,9 @@ const (
 	slotBits  = 18
 	firstSlot = 1 << (slotBits - 1)
 
-	lastMoment = uint64(1) << 44 // the year 2527; the upper half of the range is for messages that follow such a moment
+	// lastMoment is the limit of plausible moments, in the year 2527. It leaves the upper half
+	// of the range for messages that follow a message with such a moment.
+	lastMoment = uint64(1) << 44
 )
 
 // end is the latest moment of the conversation.
@@ -48,10 +50,13 @@ func (c *ConvRecord) newMoment(r *Record, at clockReading) uint64 {
 // moment returns the moment at which r is placed, and updates the sender's lane.
 func (c *ConvRecord) moment(r *Record, at clockReading) uint64 {
 	if c.Order < byMoment {
-		c.Lanes = nil // their anchors use an earlier version's ordering
+		// An earlier version ordered this conversation, so the lanes' anchors are not moments.
+		c.Lanes = nil
 	}
 	last := max(c.end()+1, min(uint64(max(0, min(r.SentMS, at.now))), lastMoment))
-	if r.Live() { // in a lane it would shift its sender's next message, differently at each reader
+	// A live position goes to the end and stays out of its sender's lane. In the lane it would
+	// shift the sender's next message, by a different amount at each reader.
+	if r.Live() {
 		return last
 	}
 	// A moment more than the maximum lifetime before the conversation's end means that a clock
@@ -89,7 +94,8 @@ func (h *History) order(t *Tx, c *ConvRecord, r *Record) uint64 {
 		return h.copiedOrder(t, c, r)
 	}
 	at := clockReading{h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds(), int64(h.Cfg.MaxTTL / time.Millisecond)}
-	if r.Out && !r.Synced && !r.Live() { // a live position is soon replaced, and a moment would waste bytes
+	// A live position gets no moment. It is soon replaced, so sending a moment would waste bytes.
+	if r.Out && !r.Synced && !r.Live() {
 		r.Moment = c.newMoment(r, at)
 	}
 	order := byMoment | c.moment(r, at)<<slotBits | firstSlot

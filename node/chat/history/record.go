@@ -57,7 +57,10 @@ type Record struct {
 	Note     int64               `cbor:"42,keyasint,omitempty"` // seconds by which the placeholder outlasts the message's own expiry
 	Unsure   bool                `cbor:"44,keyasint,omitempty"` // outgoing: the clock was not trusted at sending
 	At       int64               `cbor:"43,keyasint,omitempty"` // ms of Clock.Elapsed when the row was made
-	Run      int64               `cbor:"45,keyasint,omitempty"` // start of the program run that wrote it, or that followed the last downtime (Nap) applied to it
+	// Run is the start of the program run that wrote the row, in ms of Clock.Elapsed. When a
+	// downtime (Nap) is applied to the row, Run becomes the start of the run after that
+	// downtime.
+	Run int64 `cbor:"45,keyasint,omitempty"`
 
 	// The next four fields are only for groups and rooms. Release 1 takes such a row for a
 	// message from an unknown user: it keeps the row but lists no conversation for it.
@@ -67,24 +70,24 @@ type Record struct {
 	Doubt  *Doubt                    `cbor:"49,keyasint,omitempty"`
 
 	Talk Talk `cbor:"60,keyasint,omitzero"`
-	Loud bool `cbor:"61,keyasint,omitempty"` // it arrived unread and is never muted: urgent, or it mentions the user
+	Loud bool `cbor:"61,keyasint,omitempty"` // it arrived unread, and is urgent or mentions the user; such a message is never muted
 
 	OldKey     bool `cbor:"83,keyasint,omitempty"` // its sender's key was revoked or expired when it was decrypted
-	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back for that reason, and the user released it
+	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back because of such a key, and the user released it
 
-	Fetched bool `cbor:"110,keyasint,omitempty"` // a client of this user has confirmed that it holds it
+	Fetched bool `cbor:"110,keyasint,omitempty"` // a client of this user has confirmed that it has the message
 
-	Arrival uint64 `cbor:"105,keyasint,omitempty"` // see NoteArrival
+	Arrival uint64 `cbor:"105,keyasint,omitempty"` // rising number in order of arrival; see NoteArrival
 
-	Form envelope.Form `cbor:"120,keyasint,omitempty"` // of Sealed
+	Form envelope.Form `cbor:"120,keyasint,omitempty"` // the layout and encryption of the bundle in Sealed
 
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
 
-	Copied bool `cbor:"95,keyasint,omitempty"` // from the history of another device of this user
+	Copied bool `cbor:"95,keyasint,omitempty"` // it was copied from the history of another device of this user
 
-	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
+	Trail  Trail       `cbor:"75,keyasint,omitempty"` // for a live position, the positions that preceded it
 	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
-	Unit   []byte      `cbor:"71,keyasint,omitempty"` // content.Unit, of a live position
+	Unit   []byte      `cbor:"71,keyasint,omitempty"` // for a live position, the encoded content.Unit
 	Moment uint64      `cbor:"62,keyasint,omitempty"` // logical timestamp from the author; see order.go
 
 	Replaces *SealedRecord `cbor:"-"` // the user's previous live position, until this one is first sent
@@ -129,7 +132,7 @@ type SealedRecord struct {
 	Epoch  envelope.EpochID `cbor:"5,keyasint"`
 	Slot   uint16           `cbor:"6,keyasint,omitempty"` // the sender's position in the epoch's member list
 	Index  uint32           `cbor:"7,keyasint,omitempty"` // the message's number among those of its sender in the epoch
-	Taken  bool             `cbor:"8,keyasint,omitempty"` // the agent has custody
+	Taken  bool             `cbor:"8,keyasint,omitempty"` // the mesh agent has accepted the bundle
 	At     int64            `cbor:"9,keyasint,omitempty"` // s of Clock.Elapsed when it was made
 }
 
@@ -140,8 +143,10 @@ type DeviceRecord struct {
 	Got  bool              `cbor:"2,keyasint,omitempty"` // it has the message
 	Read bool              `cbor:"3,keyasint,omitempty"`
 	File bool              `cbor:"4,keyasint,omitempty"` // it has the complete file
-	User identity.UserID   `cbor:"6,keyasint,omitzero"`  // set in groups; a zero ID means that the user's keys were unknown
-	Lost bool              `cbor:"7,keyasint,omitempty"` // in rooms: it has asked for the message again
+	// User is the device's owner, and is set only in groups. An entry with a User and a zero
+	// device ID stands for a recipient whose keys were unknown.
+	User identity.UserID `cbor:"6,keyasint,omitzero"`
+	Lost bool            `cbor:"7,keyasint,omitempty"` // in rooms: it has asked for the message again
 
 	Fetched bool `cbor:"8,keyasint,omitempty"` // a client of the device has fetched it
 }
@@ -201,7 +206,8 @@ func openRow(user identity.UserID, key [32]byte, row chat.Row) (*Record, error) 
 		return nil, ErrUnreadable
 	}
 	r := new(Record)
-	if decodePadded(b, r) != nil { // it was authenticated, so only the format can be unknown
+	// The row was authenticated, so a decoding error can only mean an unknown format.
+	if decodePadded(b, r) != nil {
 		return nil, ErrLaterRow
 	}
 	if r.Msg != row.Msg || r.Conv != row.Conv || r.Order != row.Order || r.rowKind() != row.Data[0] {
@@ -498,14 +504,18 @@ type ActRecord struct {
 
 // An ArchRecord holds the additional fields of a row in an archive user's queue.
 type ArchRecord struct {
-	Ref   chat.Ref                `cbor:"1,keyasint"`
-	Conv  envelope.ConversationID `cbor:"2,keyasint"`
-	From  identity.UserID         `cbor:"3,keyasint"`
-	To    [16]byte                `cbor:"4,keyasint"`           // the other user's id, or a group's
-	About *chat.Ref               `cbor:"5,keyasint,omitempty"` // for a recall, the recalled message; for a live position, the first position of its share
-	AgeMS int64                   `cbor:"6,keyasint,omitempty"`
-	Due   int64                   `cbor:"8,keyasint,omitempty"` // when to stop waiting for the file, in seconds of Clock.Elapsed
-	Clock chat.ClockSource        `cbor:"9,keyasint,omitempty"` // the clock's source on arrival; field 7 said only whether it was trusted
+	Ref  chat.Ref                `cbor:"1,keyasint"`
+	Conv envelope.ConversationID `cbor:"2,keyasint"`
+	From identity.UserID         `cbor:"3,keyasint"`
+	To   [16]byte                `cbor:"4,keyasint"` // the other user's id, or a group's
+	// About is the recalled message if the row is a recall. If the row is a live position,
+	// About is the first position of its share.
+	About *chat.Ref `cbor:"5,keyasint,omitempty"`
+	AgeMS int64     `cbor:"6,keyasint,omitempty"`
+	Due   int64     `cbor:"8,keyasint,omitempty"` // when to stop waiting for the file, in seconds of Clock.Elapsed
+	// Clock is the source of the node's clock when the message arrived. It replaces CBOR field
+	// 7, which said only whether the clock was trusted.
+	Clock chat.ClockSource `cbor:"9,keyasint,omitempty"`
 
 	Kind identity.ConversationKind `cbor:"10,keyasint,omitempty"` // of a group
 	// Sum is a keyed hash of the content (History.Sum), which remains after the content is

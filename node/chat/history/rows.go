@@ -107,7 +107,7 @@ type ConvRecord struct {
 	Unread int            `cbor:"4,keyasint"`
 	AtMS   int64          `cbor:"5,keyasint"`           // when a row was written last
 	Lanes  []lane         `cbor:"6,keyasint,omitempty"` // ordering state of the devices that sent most recently; at most maxLanes
-	At     int64          `cbor:"7,keyasint,omitempty"` // AtMS in ms of Clock.Elapsed; 0: an earlier version wrote it
+	At     int64          `cbor:"7,keyasint,omitempty"` // the same moment as AtMS, in ms of Clock.Elapsed; 0 if an earlier version wrote the record
 
 	Kind identity.ConversationKind `cbor:"8,keyasint,omitempty"`
 	Loud int                       `cbor:"20,keyasint,omitempty"` // how many of Unread are urgent or mention the user (Record.Loud)

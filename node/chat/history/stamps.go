@@ -26,7 +26,7 @@ type clockLog struct {
 	opened   time.Time     // start of the session, with its monotonic reading
 	wall     time.Time     // the node's clock then
 	off      time.Duration // total adjustment since then
-	Settings []clockStep   `cbor:"1,keyasint"`
+	Settings []clockStep   `cbor:"1,keyasint"` // the recorded adjustments, oldest first
 }
 
 // A clockStep is one adjustment of the clock.
@@ -109,7 +109,8 @@ func (st *Stamps) Wrote(r *Record) time.Time {
 // Got returns when a message arrived, corrected for wrong clocks.
 func (st *Stamps) Got(r *Record) time.Time {
 	at := time.Duration(r.At) * time.Millisecond
-	if at == 0 { // of an earlier version, which did not keep it
+	// An earlier version wrote the row, and did not record At.
+	if at == 0 {
 		at = st.Cfg.Clock.Elapsed()
 	}
 	return capStamp(st.clockLog.adjusted(r.GotMS, r.At), st.wallTimeAt(at))
@@ -134,7 +135,8 @@ func (st *Stamps) Stamp() (sent, ahead int64) {
 	st.lastSent = max(st.lastSent+1, now)
 	ahead = st.lastSent - now
 	if ahead < time.Second.Milliseconds() {
-		ahead = 0 // only a burst of messages; not worth transmitting
+		// Such a small excess comes from a burst of messages, and is not worth transmitting.
+		ahead = 0
 	}
 	return st.lastSent, ahead
 }

@@ -18,24 +18,34 @@ import (
 // the row: edits, reactions and acknowledgements. Talk is encrypted under the row's key, and so
 // is erased with the message.
 type Talk struct {
-	Reply    *content.MessageName `cbor:"1,keyasint,omitempty"`
+	Reply    *content.MessageName `cbor:"1,keyasint,omitempty"` // the message that this one replies to
 	Mentions []identity.UserID    `cbor:"2,keyasint,omitempty"`
-	Ask      bool                 `cbor:"3,keyasint,omitempty"` // the author asks for an acknowledgement
-	ClientID []byte               `cbor:"13,keyasint,omitempty"`
+	Ask      bool                 `cbor:"3,keyasint,omitempty"`  // the author asks for an acknowledgement
+	ClientID []byte               `cbor:"13,keyasint,omitempty"` // the ID that the author's TAK client gave the message
 	Verify   content.Verification `cbor:"14,keyasint,omitzero"`
-	Public   bool                 `cbor:"15,keyasint,omitempty"`
+	Public   bool                 `cbor:"15,keyasint,omitempty"` // the author's node knew that the room is forwarded unencrypted
 
-	Edit      *Said          `cbor:"4,keyasint,omitempty"` // the latest edit; Record.Text is kept, to recognise duplicates
+	// Edit is the latest edit. Record.Text keeps the original text, so that duplicates of the
+	// message are still recognised.
+	Edit      *Said          `cbor:"4,keyasint,omitempty"`
 	EditRow   chat.MessageID `cbor:"5,keyasint,omitzero"`  // the edit's own row, if this device made it
 	Reactions []Said         `cbor:"6,keyasint,omitempty"` // sorted by user; includes withdrawn ones
 	Acks      []Said         `cbor:"7,keyasint,omitempty"` // sorted by user
 
 	// About is the message that a remark refers to, or that a text repeats or corrects.
 	About *content.MessageName `cbor:"8,keyasint,omitempty"`
-	Turn  uint32               `cbor:"9,keyasint,omitempty"`  // sequence number among one user's remarks on that message
-	For   []identity.UserID    `cbor:"10,keyasint,omitempty"` // recipients: of an edit in a room, those of the message; of a saved copy, those who lack it
-	Old   []identity.UserID    `cbor:"11,keyasint,omitempty"` // readers whose release did not support the remark when it was encrypted
-	On    bool                 `cbor:"12,keyasint,omitempty"` // in the archive queue, the new value of a mark such as a star or block
+	Turn  uint32               `cbor:"9,keyasint,omitempty"` // sequence number among one user's remarks on that message
+	// For limits the recipients of a new row; see Narrow. An edit in a room goes only to the
+	// readers of the edited message. A copy of a saved file or text goes only to the members
+	// who lack it.
+	For []identity.UserID `cbor:"10,keyasint,omitempty"`
+	// Old lists the readers whose release did not support this type of remark when the remark
+	// was encrypted.
+	Old []identity.UserID `cbor:"11,keyasint,omitempty"`
+	// On is used only in an archive user's queue, in a row which records that a user changed a
+	// mark, such as a pin or a star on a message. It is true if the user set the mark, and
+	// false if the user cleared it.
+	On bool `cbor:"12,keyasint,omitempty"`
 }
 
 // Said is one user's edit, reaction or acknowledgement, as stored in the row of its message.
@@ -86,7 +96,8 @@ func (r *Record) Words() string {
 // Again tells whether a text repeats one that was not acknowledged.
 func (r *Record) Again() bool { return r.Talk.Ask && r.Talk.About != nil }
 
-// Left returns the part of t that remains when the content is erased, including the acknowledgements.
+// Left returns the part of t that remains when the message's content is erased. That part is
+// the request for acknowledgement, the acknowledgements, and About.
 func (t Talk) Left() Talk { return Talk{Ask: t.Ask, Acks: t.Acks, About: t.About} }
 
 // Narrow limits the recipients of a new edit or saved copy to Talk.For.
@@ -173,7 +184,7 @@ func (h *History) aboutKey(of content.MessageName) string {
 	return h.Key(kindAbout, n[:])
 }
 
-// About returns the durable rows whose Talk.About is a message.
+// About returns the durable rows whose Talk.About names the given message.
 func (h *History) About(of content.MessageName) (out []*Record, err error) {
 	var ids []chat.MessageID
 	for p, err := range h.Cfg.Store.List(BucketChat, h.aboutKey(of)) {

@@ -46,7 +46,8 @@ type trackHour struct {
 // WayOf returns the track that a live position belongs to.
 func (h *History) WayOf(r *Record) Way {
 	w := Way{Who: r.By(), Device: r.From, Track: content.ParseUnit(r.Unit).Track, In: r.In, Kind: r.Kind}
-	if r.Out { // one track, however many conversations it is shared in
+	// The user's own positions form one track, however many conversations they are shared in.
+	if r.Out {
 		w.Who = h.User
 		w.In = h.User
 		w.Kind = identity.Direct
@@ -144,7 +145,7 @@ func (h *History) eachTrackHour(ctx context.Context, do func(at string, value []
 func (h *History) Ways(ctx context.Context, since, until time.Time) (map[Way][]chat.TrackPoint, error) {
 	type part struct {
 		first  int64
-		points Trail // a sixth of the size of steps
+		points Trail // encoded, because that takes a sixth of the memory of a []Step
 	}
 	parts, counts := map[Way][]part{}, map[Way]int{}
 	err := h.eachTrackHour(ctx, func(_ string, _ []byte, w Way, kept []Step) {
@@ -162,7 +163,8 @@ func (h *History) Ways(ctx context.Context, since, until time.Time) (map[Way][]c
 		for _, part := range list {
 			for _, p := range part.points.Steps() {
 				left--
-				if left%every == 0 { // the newest is among them
+				// Counting down to zero ensures that the newest point is kept.
+				if left%every == 0 {
 					points = append(points, p.Point(time.Unix(p.Before, 0)))
 				}
 			}

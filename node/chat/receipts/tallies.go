@@ -40,16 +40,16 @@ const recOwed = "tally/"
 
 // A pendingTally is the next tally that this device will send to a room.
 type pendingTally struct {
-	Body   []byte   `cbor:"1,keyasint"`           // content.Tally
-	Due    int64    `cbor:"2,keyasint"`           // ms of Clock.Elapsed
-	Earned int64    `cbor:"3,keyasint,omitempty"` // bytes of the messages that it confirms
+	Body   []byte   `cbor:"1,keyasint"`           // the encoded content.Tally
+	Due    int64    `cbor:"2,keyasint"`           // when to send it, in ms of Clock.Elapsed
+	Earned int64    `cbor:"3,keyasint,omitempty"` // total size in bytes of the messages that it confirms
 	Room   [16]byte `cbor:"4,keyasint"`
 }
 
 // tallies collects and sends one device's batched receipts. The session's lock guards it.
 type tallies struct {
 	history.Owner
-	below    epochs.Parts
+	below    epochs.Parts // the user's storage and key components, on which this package builds
 	cost     *cost
 	activity *activity
 
@@ -72,8 +72,8 @@ func (ts *tallies) load() {
 
 // A Note is a confirmation of one message that is to be sent.
 type Note struct {
-	Kind envelope.Type // as in content.Tick
-	At   envelope.Ref
+	Kind envelope.Type // the kind of receipt, as in content.Tick
+	At   envelope.Ref  // the message to confirm
 	Prec bundle.Precedence
 	Size int64 // the message's size in bytes
 }
@@ -105,7 +105,9 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))
 	}
 	least := ts.Cfg.ReceiptDelay
-	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() { // the author's node waits for this receipt, and the channel's pacing batches receipts anyway
+	// On a slow ("thin") channel, an urgent message is confirmed without the minimum delay. The
+	// author's node waits for this receipt, and the channel's pacing batches receipts anyway.
+	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() {
 		least = 0
 	}
 	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
@@ -130,7 +132,8 @@ func (rc *Receipts) NoteRemoval(t *history.Tx, c identity.Conversation, members 
 // reference selects the sender's ranges, and supplies the index.
 func updateTick(t *content.Tally, kind envelope.Type, at envelope.Ref, change func([]envelope.Range, uint32) []envelope.Range) {
 	m := content.Tick{Kind: kind, ChainRanges: envelope.ChainRanges{Epoch: at.Epoch, Slot: at.Slot}}
-	if t.Ranges() >= content.MaxTallied { // the tally is full, because no tally could be sent for a long time
+	// A tally fills up only if none could be sent for a long time.
+	if t.Ranges() >= content.MaxTallied {
 		return
 	}
 	i, found := slices.BinarySearchFunc(t.Ticks, m, content.Tick.Compare)
@@ -152,7 +155,8 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, m
 	}
 	o, begun := ts.staged[c]
 	begun = begun || ts.below.Recs.Read(owedName(c), &o)
-	tally, _ := content.ParseTally(o.Body) // start empty if there is none, or it is from a later version
+	// The tally starts empty if none is stored, or if a later version wrote the stored one.
+	tally, _ := content.ParseTally(o.Body)
 	do(&tally)
 	o.Room, o.Earned = c.ID, o.Earned+messageBytes
 	if ranges := tally.Ranges(); o.Earned >= int64(devices*(tallyBytes+ranges*rangeBytes)) || ranges > manyRanges {
@@ -169,12 +173,15 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, m
 	t.Then(func() { ts.due[c] = time.Duration(o.Due) * time.Millisecond })
 }
 
-// byEpoch splits a tally by the epoch in which each part is to be sent.
+// byEpoch splits a tally by the epoch in which each part is to be sent. If the room's newest
+// epoch has exactly the room's current devices, the whole tally is sent in that epoch.
 func (ts *tallies) byEpoch(c identity.Conversation, tally content.Tally) map[envelope.EpochID]content.Tally {
 	parts := map[envelope.EpochID]content.Tally{}
-	if e, right := ts.below.Epochs.Current(c); right {
+	if e, hasCurrentDevices := ts.below.Epochs.Current(c); hasCurrentDevices {
 		parts[e] = tally
-	} else { // the newest epoch may lack some authors, and include removed members
+	} else {
+		// The newest epoch may lack some authors, or include removed members. So each receipt
+		// is sent in the epoch of the message that it confirms.
 		if tally.Removal != [8]byte{} {
 			parts[e] = content.Tally{Removal: tally.Removal}
 		}
@@ -187,8 +194,9 @@ func (ts *tallies) byEpoch(c identity.Conversation, tally content.Tally) map[env
 	return parts
 }
 
-// accepted drops the receipts for messages that a crash kept from becoming durable. They are
-// added again when the messages are redelivered.
+// accepted returns the tally without the delivery receipts of messages that were lost in a
+// crash before they became durable. Those receipts are added again when the messages are
+// redelivered.
 func (ts *tallies) accepted(t content.Tally) content.Tally {
 	for i, m := range t.Ticks {
 		if m.Kind == content.TypeReceipt {

@@ -67,8 +67,8 @@ func SendTallies(ctx context.Context, users []User) {
 				}
 			})
 		}
-		for e, of := range parts {
-			sendJoint(ctx, e, of)
+		for e, epochParts := range parts {
+			sendJoint(ctx, e, epochParts)
 		}
 		for _, r := range rounds {
 			r.user(func(rc *Receipts) { rc.tallies.settle(c, r) })
@@ -87,7 +87,8 @@ func (ts *tallies) sign(ctx context.Context, c identity.Conversation, r *round, 
 		if ts.below.Hist.Closed() {
 			return chat.ErrLocked
 		}
-		if err := ts.signIn(ctx, c, e, part{round: r, tally: tally}, parts); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // those errors mean that no recipient is left
+		// ErrNoKeys and ErrUnknownEpoch mean that no recipient is left, so they are not failures.
+		if err := ts.signIn(ctx, c, e, part{round: r, tally: tally}, parts); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) {
 			return err
 		}
 	}
@@ -106,7 +107,9 @@ func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelo
 	}
 	signer, err := ep.Ring.Signer(e, content.TypeTally)
 	info, _ := ep.Ring.Info(e)
-	alone := errors.Is(err, envelope.ErrUnsupported) || err == nil && epochs.Few(len(info.Members)) || p.tally.Ranges() > content.MaxTallied/4 // a small room, or more than may fit a joint message
+	// The share is sent alone if the epoch does not support joint messages, if the room is
+	// small, or if the share may be too large for a joint message.
+	alone := errors.Is(err, envelope.ErrUnsupported) || err == nil && epochs.Few(len(info.Members)) || p.tally.Ranges() > content.MaxTallied/4
 	if err != nil && !alone {
 		return err
 	}
@@ -130,7 +133,8 @@ func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelo
 func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	var tallies []content.Tally
 	var signatures []envelope.Signature
-	twice := false // a restored device may have two parts for one epoch
+	// A restored device may have two parts for one epoch. Those go into separate bundles.
+	twice := false
 	for i, p := range parts {
 		tallies = append(tallies, p.tally)
 		signatures = append(signatures, p.signature)
@@ -152,7 +156,8 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	for _, p := range parts {
 		if err == nil {
 			p.round.unsentParts--
-		} else if !errors.Is(err, chat.ErrLocked) { // on ErrLocked, another user sends it at the next tick
+		} else if !errors.Is(err, chat.ErrLocked) {
+			// ErrLocked is not recorded, because another user sends the part at the next tick.
 			p.round.err = err
 		}
 	}
@@ -183,7 +188,8 @@ func (ts *tallies) settle(c identity.Conversation, r *round) {
 // any tally waits.
 func (rc *Receipts) TakeJoint(t *history.Tx, id bundle.ID, j *envelope.Joint, take func(*envelope.Opened) bool) (waits bool, err error) {
 	if j.Type != content.TypeTally {
-		return true, nil // of a later version
+		// A later version sent this type of joint message, so it waits for an upgrade.
+		return true, nil
 	}
 	said, err := content.SplitTallies(j.Body, len(j.Signatures))
 	if err != nil {
@@ -194,13 +200,16 @@ func (rc *Receipts) TakeJoint(t *history.Tx, id bundle.ID, j *envelope.Joint, ta
 		if slices.Contains(taken, i) {
 			continue
 		}
-		if m, err := j.Said(i, body); !errors.Is(err, envelope.ErrUnknownSender) && (err != nil || take(m)) { // own and forged tallies are skipped
+		// This device's own tallies and forged ones are skipped, and count as taken.
+		if m, err := j.Said(i, body); !errors.Is(err, envelope.ErrUnknownSender) && (err != nil || take(m)) {
 			taken = append(taken, i)
 		}
 	}
 	waits = len(taken) < len(said)
 	t.Then(func() {
-		if len(rc.taken) >= chat.MaxPending { // most have expired; the others are merely processed again
+		// When the table is full, most of its bundles have expired. Clearing it only means that
+		// the tallies in the remaining bundles are processed again.
+		if len(rc.taken) >= chat.MaxPending {
 			clear(rc.taken)
 		}
 		delete(rc.taken, id)
