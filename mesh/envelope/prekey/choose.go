@@ -15,7 +15,8 @@ func Choose(known []identity.PrekeyBundle, now time.Time, maxDelay time.Duration
 	for i, p := range known {
 		switch {
 		case p.Number == 0:
-			if p.KEM == KEMID { // otherwise it is only a marker; see Farewell
+			// A bundle with another KEM is only a marker without a usable key; see Farewell.
+			if p.KEM == KEMID {
 				last = &known[i]
 			}
 		case !p.NotAfter.Add(maxDelay).After(now):

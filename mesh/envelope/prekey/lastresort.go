@@ -12,8 +12,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// lastResorts manages a device's last-resort prekey. That prekey has number 0, and serves
-// senders that have received no other prekey for weeks.
+// lastResorts manages a device's last-resort prekey, which serves senders that have received no
+// other prekey for weeks. Every last resort is published with prekey number 0. Successive last
+// resorts are told apart only on this device, by a counter called the generation.
 //
 // The prekey lasts as long as the device certificate, and each renewal of the certificate
 // replaces it. Senders that have not seen the renewal use the old prekey until the old
@@ -22,16 +23,16 @@ import (
 // one is retired in the same way.
 type lastResorts struct {
 	*base
-	number   uint32                 // generation of the current one, which selects its vault ID
-	notAfter int64                  // end of its certificate, in Unix seconds; 0 if there is no current one
-	former   []formerResort         // retired ones, oldest first
-	heard    *identity.PrekeyBundle // the one that other nodes hold; see Own.Known
+	generation uint32                 // generation of the current last resort; it selects the secret's vault ID
+	notAfter   int64                  // end of that last resort's certificate, in Unix seconds; 0 if there is no current last resort
+	former     []formerResort         // retired last resorts, oldest first
+	heard      *identity.PrekeyBundle // the last resort that other nodes hold; see Own.Known
 }
 
 // A formerResort is a retired last resort.
 type formerResort struct {
-	number uint32
-	until  int64 // the keyring's age (its own clock) at which the secret is erased
+	generation uint32
+	until      int64 // when to erase the secret, by the keyring's own clock (its age)
 }
 
 // resortRecord is the key of the record that stores lastResorts.
@@ -40,9 +41,9 @@ const resortRecord = "lastresort"
 type wireResorts struct {
 	_        struct{} `cbor:",toarray"`
 	Version  uint64
-	Number   uint32
+	Number   uint32 // the generation
 	NotAfter int64
-	Former   [][2]int64 // number, until
+	Former   [][2]int64 // generation and erasure time of each retired last resort
 }
 
 // maxFormerResorts limits the retired last resorts of a device whose certificate is renewed
@@ -58,7 +59,7 @@ func (l *lastResorts) load() error {
 		if err := identity.Unmarshal(value, &w); err != nil || w.Version != 1 {
 			return malformed("record of last resorts")
 		}
-		l.number, l.notAfter = w.Number, w.NotAfter
+		l.generation, l.notAfter = w.Number, w.NotAfter
 		for _, f := range w.Former {
 			l.former = append(l.former, formerResort{uint32(f[0]), f[1]})
 		}
@@ -68,9 +69,9 @@ func (l *lastResorts) load() error {
 
 // put stores the given state and, if that succeeds, makes it the current one.
 func (l *lastResorts) put(next lastResorts) error {
-	w := wireResorts{Version: 1, Number: next.number, NotAfter: next.notAfter, Former: [][2]int64{}}
+	w := wireResorts{Version: 1, Number: next.generation, NotAfter: next.notAfter, Former: [][2]int64{}}
 	for _, f := range next.former {
-		w.Former = append(w.Former, [2]int64{int64(f.number), f.until})
+		w.Former = append(w.Former, [2]int64{int64(f.generation), f.until})
 	}
 	value, err := identity.Marshal(w)
 	if err != nil {
@@ -85,11 +86,11 @@ func (l *lastResorts) put(next lastResorts) error {
 
 // secretID returns the vault ID of a last resort's secret. Generation 0 has the ID that earlier
 // releases use for their only last resort.
-func (l *lastResorts) secretID(number uint32) secret.ID {
-	if number == 0 {
+func (l *lastResorts) secretID(generation uint32) secret.ID {
+	if generation == 0 {
 		return l.place(0)
 	}
-	return l.box.ID(secret.LastResort, binary.BigEndian.AppendUint32(nil, number))
+	return l.box.ID(secret.LastResort, binary.BigEndian.AppendUint32(nil, generation))
 }
 
 // renew ensures that there is a last resort for the current certificate, or none if the network
@@ -97,8 +98,10 @@ func (l *lastResorts) secretID(number uint32) secret.ID {
 func (l *lastResorts) renew(now time.Time) error {
 	r := *l
 	end := l.device.NotAfter.Unix()
-	if r.notAfter == 0 { // first use, or an earlier release created it
-		_, err := l.box.Key(l.secretID(r.number))
+	// No current last resort is recorded. Either there is none, or an earlier release created
+	// one without a record.
+	if r.notAfter == 0 {
+		_, err := l.box.Key(l.secretID(r.generation))
 		switch {
 		case err == nil:
 			r.notAfter = end
@@ -114,29 +117,32 @@ func (l *lastResorts) renew(now time.Time) error {
 		}
 	}
 	if !l.device.NoLastResort && end <= r.notAfter {
-		_, err := l.box.Key(l.secretID(r.number))
+		_, err := l.box.Key(l.secretID(r.generation))
 		if !errors.Is(err, secret.ErrNone) {
 			return err
 		}
-		return l.create(r, end) // the vault was rolled back
+		// The recorded last resort has no secret, because the vault was rolled back.
+		return l.create(r, end)
 	}
-	// Senders use the old one until it ends, and their messages then travel for up to MaxDelay.
+	// Senders use the old last resort until the old certificate ends. Their messages then
+	// travel for up to MaxDelay.
 	left := min(max(time.Unix(r.notAfter, 0).Sub(now), Life), maxResortLeft)
-	r.former = append(slices.Clone(r.former), formerResort{r.number, l.age.After(left + l.device.MaxDelay)})
-	r.number, r.notAfter = r.number+1, 0
+	r.former = append(slices.Clone(r.former), formerResort{r.generation, l.age.After(left + l.device.MaxDelay)})
+	r.generation, r.notAfter = r.generation+1, 0
 	if l.device.NoLastResort {
 		return l.put(r)
 	}
 	return l.create(r, end)
 }
 
-// maxResortLeft caps the remaining validity of a renewed certificate, in case the clock is wrong.
+// maxResortLeft caps the time for which the old certificate is assumed to stay valid after a
+// renewal. Without the cap, a wrong clock could keep the old secret for too long.
 const maxResortLeft = 90 * 24 * time.Hour
 
 // create commits a new secret before it stores the record, so that no prekey without a secret
 // is published.
 func (l *lastResorts) create(r lastResorts, end int64) error {
-	if err := errors.Join(l.makeSeed(l.secretID(r.number)), l.box.Commit()); err != nil {
+	if err := errors.Join(l.makeSeed(l.secretID(r.generation)), l.box.Commit()); err != nil {
 		return err
 	}
 	r.notAfter = end
@@ -150,7 +156,7 @@ func (l *lastResorts) sweep() error {
 	for i, f := range l.former {
 		if f.until > l.age.Now && len(l.former)-i <= maxFormerResorts {
 			r.former = append(r.former, f)
-		} else if err := l.box.Shred(l.secretID(f.number)); err != nil {
+		} else if err := l.box.Shred(l.secretID(f.generation)); err != nil {
 			return err
 		}
 	}
@@ -187,7 +193,7 @@ func (l *lastResorts) current(now time.Time) ([]byte, error) {
 }
 
 func (l *lastResorts) bundle(notBefore, notAfter time.Time) ([]byte, error) {
-	return l.publish(l.secretID(l.number), 0, notBefore, notAfter)
+	return l.publish(l.secretID(l.generation), 0, notBefore, notAfter)
 }
 
 // lastResortSpan is the validity period of a last-resort bundle. The period's start is computed
@@ -220,14 +226,14 @@ func (ps *Own) Farewell() ([]byte, error) {
 }
 
 // Seeds yields the secrets that may decrypt data sent to a prekey number, and any vault errors.
-// Number 0 can yield several, because the current and retired last resorts share that number
-// and its tag. Each secret is cleared after it was yielded.
+// Prekey number 0 can yield several secrets, because all generations of the last resort share
+// that number and its tag (bundle address). Each secret is cleared after it was yielded.
 func (ps *Own) Seeds(number uint32) iter.Seq2[[32]byte, error] {
 	ids := []secret.ID{ps.place(number)}
 	if number == 0 {
-		ids[0] = ps.last.secretID(ps.last.number)
+		ids[0] = ps.last.secretID(ps.last.generation)
 		for _, f := range ps.last.former {
-			ids = append(ids, ps.last.secretID(f.number))
+			ids = append(ids, ps.last.secretID(f.generation))
 		}
 	}
 	return func(yield func([32]byte, error) bool) {

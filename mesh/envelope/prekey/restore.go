@@ -9,8 +9,8 @@ import "time"
 const (
 	// restoreShift leaves room for a year of weekly prekeys after each restore.
 	restoreShift = 6
-	// firstRestore is the lowest restore time. The numbers that it yields are far above those
-	// reached by counting weekly prekeys from 1.
+	// firstRestore is the lowest restore time, in minutes since 2020. The prekey numbers that
+	// it yields are far above those reached by counting weekly prekeys from 1.
 	firstRestore = 1 << 18
 )
 
