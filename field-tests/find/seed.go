@@ -35,10 +35,12 @@ func Text(i int) string {
 }
 
 // Seed writes a direct conversation of n texts into the history of a stopped node, in the
-// node's own format. Nothing is sent, so the peer has none of them. user and peer are user IDs,
-// and user must be hosted on the node with scenario.UserPassword. Every third message is
-// outgoing. Among the newest unread messages, the incoming ones are marked unread.
-func Seed(ctx context.Context, box *scenario.Box, user, peer string, n, unread int) (err error) {
+// node's own format. Nothing is sent, so the peer has none of them. The arguments user and peer
+// are user IDs, and the user must be hosted on the node with scenario.UserPassword.
+//
+// Every third message is outgoing. The incoming messages are marked as read, except those among
+// the last unreadTail messages of the conversation.
+func Seed(ctx context.Context, box *scenario.Box, user, peer string, n, unreadTail int) (err error) {
 	self, err := identity.ParseUserID(user)
 	if err != nil {
 		return err
@@ -67,19 +69,19 @@ func Seed(ctx context.Context, box *scenario.Box, user, peer string, n, unread i
 	}
 	defer func() { err = errors.Join(err, vault.Close()) }()
 
-	at := new(clock)
-	cfg := &chat.Config{Clock: at, Log: slog.New(slog.DiscardHandler), MaxTTL: 30 * 24 * time.Hour}
+	fakeClock := new(clock)
+	cfg := &chat.Config{Clock: fakeClock, Log: slog.New(slog.DiscardHandler), MaxTTL: 30 * 24 * time.Hour}
 	cfg.Store, _ = mail.ForChat(db)
-	h := history.New(history.Owner{Cfg: cfg, User: self, Device: keys.Device.Public().DeviceID()}, vault, history.NewNaps(cfg.Store, at)).Hist
+	h := history.New(history.Owner{Cfg: cfg, User: self, Device: keys.Device.Public().DeviceID()}, vault, history.NewNaps(cfg.Store, fakeClock)).Hist
 	h.Watch, h.Drop = noopWatcher{}, func() {}
 	if err := errors.Join(h.LoadKeys(), h.LoadConvs()); err != nil {
 		return err
 	}
 	t, now := h.Begin(), time.Now()
 	for i := range n {
-		at.now = now.Add(-time.Minute - Span/time.Duration(n)*time.Duration(n-1-i))
-		r := record(h, other, i, now.Sub(at.now))
-		r.Read = !r.Out && i < n-unread
+		fakeClock.now = now.Add(-time.Minute - Span/time.Duration(n)*time.Duration(n-1-i))
+		r := record(h, other, i, now.Sub(fakeClock.now))
+		r.Read = !r.Out && i < n-unreadTail
 		h.Put(t, r)
 		t.Add(h.NameOps(r)...)
 		if i%10_000 == 9_999 || i == n-1 {
