@@ -26,21 +26,22 @@ const (
 // An alert is an active emergency alert.
 type alert struct {
 	Item
-	told int // the progress value last reported to the user, plus one; 0 if none was reported
+	told int // Item.progress as last reported to the user, plus one; 0 if nothing was reported
 }
 
 // progress returns a number that rises with each node and each phone that gets an alert.
 func (it Item) progress() int { return 2*len(it.Reached) + len(it.AtNode) }
 
 // alertChanged reports whether an alert that a client repeats has changed enough to be sent again.
-func alertChanged(was, e *cot.Event, age time.Duration) bool {
+func alertChanged(previous, e *cot.Event, age time.Duration) bool {
 	const metresPerDegree = 111_000
-	north, east := e.Point.Lat-was.Point.Lat, (e.Point.Lon-was.Point.Lon)*math.Cos(e.Point.Lat*math.Pi/180)
-	return e.Type != was.Type || age >= alertResendTime && math.Hypot(north, east)*metresPerDegree > alertResendMetres
+	north, east := e.Point.Lat-previous.Point.Lat, (e.Point.Lon-previous.Point.Lon)*math.Cos(e.Point.Lat*math.Pi/180)
+	return e.Type != previous.Type || age >= alertResendTime && math.Hypot(north, east)*metresPerDegree > alertResendMetres
 }
 
-// raised returns an alert's event with current times. The event links to the user who raised
-// the alert, whatever link that user's device gave.
+// raised returns an alert's event with its timestamps renewed, so that clients treat the alert
+// as active. The event's link element names the user who raised the alert. In another user's
+// alert, it replaces any link element that their device supplied.
 func (v Voice) raised(it Item, e cot.Event) cot.Event {
 	e.Time = v.Now().UTC().Truncate(time.Millisecond)
 	e.Start = e.Time
@@ -84,7 +85,7 @@ func (o *Objects) noteAlert(it Item) (known bool) {
 	if !known || it.progress() >= a.progress() {
 		a.Item = it
 	}
-	if a.told <= 1 { // later progress is reported in batches, by repeatAlerts
+	if a.told <= 1 { // report the first state and the first progress at once; repeatAlerts reports the rest in batches
 		o.confirm(a)
 	}
 	return known

@@ -54,7 +54,8 @@ type Session interface {
 	Items(ctx context.Context, uid string) ([]Item, error)
 	// Put stores a draft, and returns when it is durable.
 	Put(context.Context, Draft) error
-	// Hears reports whether a conversation's channel is on.
+	// Hears reports whether the user's clients show a conversation. TAK clients present each
+	// conversation as a channel, which the user can switch on or off.
 	Hears(context.Context, ConversationID) bool
 	// Lost counts a moving object that could not be sent, and notifies the client that sent it,
 	// which may be nil.
@@ -63,7 +64,7 @@ type Session interface {
 
 // A Voice builds the CoT events that one node sends to its clients.
 type Voice struct {
-	Tag     string // the node's attribute in _flow-tags_; an event that has it has passed through here
+	Tag     string // the name of this node's attribute in an event's _flow-tags_ element; an event that has the attribute has passed through this node
 	Version string
 	Now     func() time.Time
 }

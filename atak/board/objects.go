@@ -14,14 +14,15 @@ import (
 	"outrider/atak/object"
 )
 
-// An Item is the current version of a map object in one conversation.
+// An Item is the current version of a map object or emergency alert in one conversation. Items
+// are shared through the mesh with the conversation's members.
 type Item struct {
 	In               ConversationID
 	Everybody        bool   // In is the room of all users of the network
 	Key              string // the uid
 	Body             []byte
 	Deleted          bool // also set once it has expired
-	Personal, Mine   bool // only alerts are personal
+	Personal, Mine   bool // Personal: it is an alert, which only its author can change. Mine: this session's user is the author.
 	Version          uint64
 	Author           Person
 	Changed, Expires time.Time
@@ -31,9 +32,9 @@ type Item struct {
 	Readers int
 	Reached []string
 	Failed  bool
-	AtNode  []string // not in Reached: recipients whose node has an alert, but whose phone does not
+	AtNode  []string // for an alert: recipients whose node has it, but whose phone has not confirmed it; they are not in Reached
 
-	FetchID string // set for a received alert that no client has confirmed yet
+	FetchID string // the ID by which a client confirms a received alert; empty once any client has confirmed it
 }
 
 // A Draft is a new version of an object. A Draft without a Body deletes the object.
@@ -45,8 +46,8 @@ type Draft struct {
 	TTL           time.Duration
 }
 
-// Objects synchronises map objects between a session's clients and the user's shared items. Events
-// are queued under mu, so that an older one never follows a newer one.
+// Objects synchronises map objects between one user's TAK clients and that user's Items. Events
+// are queued for the clients under mu, so that an older one never follows a newer one.
 type Objects struct {
 	Config
 
@@ -93,10 +94,10 @@ const (
 func pick(items []Item) (best Item, event *cot.Event) {
 	for _, it := range items {
 		e, err := object.Unpack(it.Key, it.Body)
-		stands := err == nil && it.Personal == object.IsAlert(e.Type)
+		valid := err == nil && it.Personal == object.IsAlert(e.Type)
 		later := object.Compare(it.Personal, it.Version, best.Personal, best.Version) >= 0
 		switch {
-		case stands && (event == nil || later):
+		case valid && (event == nil || later):
 			best, event = it, &e
 		case it.Deleted && event == nil && later:
 			best = it
@@ -105,8 +106,9 @@ func pick(items []Item) (best Item, event *cot.Event) {
 	return best, event
 }
 
-// itemsByUID returns the items of one uid, or of all if uid is empty, grouped by uid and oldest first.
-// It omits the items of channels that are off, except alerts.
+// itemsByUID returns the items of one uid, or of all if uid is empty, grouped by uid and oldest
+// first. It omits the items of conversations that the user has switched off in the TAK client,
+// but never omits alerts.
 func (o *Objects) itemsByUID(ctx context.Context, uid string) (out [][]Item, err error) {
 	items, err := o.Desk.Items(ctx, uid)
 	at := map[string]int{}
@@ -134,8 +136,9 @@ func (o *Objects) Events(ctx context.Context) (out []cot.Event, err error) {
 	return out, err
 }
 
-// Dress prepares an object for clients. It adds this node's flow tag, by which the node
-// recognises an event that loops back, and gives an alert current times.
+// Dress prepares an object's event for clients. It adds this node's flow tag, a marker by which
+// the node recognises the event if it loops back. It also renews an alert's timestamps, so that
+// clients treat the alert as active.
 func (v Voice) Dress(it Item, e cot.Event) cot.Event {
 	if it.Personal {
 		e = v.raised(it, e)
@@ -165,7 +168,9 @@ func (v Voice) Object(it Item) (cot.Event, bool) {
 	return cot.Event{}, false
 }
 
-// showObject queues an event of an object, unless it would move or remove the device itself.
+// showObject queues an object's event for a client, unless the object has the uid of that
+// client's own device. The client would apply such an event to its own marker, and move or
+// remove that.
 func showObject(c Screen, uid string, e cot.Event) {
 	if c.Device() != uid {
 		c.Show(e)
@@ -185,8 +190,8 @@ type confirmingScreen interface {
 	ShowConfirmed(id string, e cot.Event)
 }
 
-// showItem is like showObject, but objects that clients store across restarts are sent only
-// once. isOrigin means that this client sent the object, and needs no copy.
+// showItem is like showObject, but a client that keeps an object across restarts is sent each
+// version only once. isOrigin means that this client sent the object, and needs no copy.
 func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 	s, stores := c.(storingScreen)
 	confirming, confirms := c.(confirmingScreen)
@@ -240,8 +245,8 @@ func (o *Objects) Changed(ctx context.Context, changed Item) {
 	}
 }
 
-// Furnish sends a client all objects, alerts first, and removes those that were deleted while it
-// was away.
+// Furnish sends a client all objects, alerts first. It also sends the deletions of objects,
+// which the client may have missed while it was disconnected.
 func (o *Objects) Furnish(ctx context.Context, c Screen) {
 	news := map[string]bool{}
 	o.mu.Lock()
@@ -306,13 +311,13 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 	if err != nil {
 		return err
 	}
-	old, was := pick(slices.DeleteFunc(items, func(it Item) bool { return !it.Mine || !it.isIn(to) }))
+	old, oldEvent := pick(slices.DeleteFunc(items, func(it Item) bool { return !it.Mine || !it.isIn(to) }))
 	age := o.Now().Sub(old.Changed)
 	o.mu.Lock()
 	delete(o.waiting, objectKey{e.UID, to})
 	switch {
-	case was == nil || old.Failed && !draft.Alert:
-	case draft.Alert && !alertChanged(was, &e, age), object.Same(*was, e) && (age < duplicateTime || isMoving && age < was.Span()/2):
+	case oldEvent == nil || old.Failed && !draft.Alert:
+	case draft.Alert && !alertChanged(oldEvent, &e, age), object.Same(*oldEvent, e) && (age < duplicateTime || isMoving && age < oldEvent.Span()/2):
 		body = nil
 	case isMoving && age < o.Interval && len(o.waiting) < maxWaiting:
 		o.waiting[objectKey{e.UID, to}] = pendingEvent{e, from, old.Changed.Add(o.Interval)}

@@ -16,9 +16,9 @@ import (
 
 // Times and limits of how people are shown.
 const (
-	goneTime       = 5 * time.Minute  // how long a stale track stays; after this time ATAK itself drops the track and its contact
+	goneTime       = 5 * time.Minute  // how long a stale track (a device's last position) stays; after this time ATAK itself drops the track and its contact
 	contactTime    = 24 * time.Hour   // lifetime of a contact without a position; such contacts are renewed hourly
-	DefaultSpan    = 75 * time.Second // until a position goes stale if its sender gave no span, as with ATAK's own
+	DefaultSpan    = 75 * time.Second // how long a position is valid if its sender gave no span; ATAK uses the same for its own
 	maxTransitTime = 24 * time.Hour   // the longest time that a position may take through the mesh
 	maxTracks      = 16               // per person
 	maxContacts    = 1000
@@ -44,9 +44,10 @@ type Position struct {
 	UID              string // the uid that the device gives itself
 }
 
-// People maintains the contacts and tracks that a session's clients see. A person's first track is
-// also their contact. A person without a track is a contact without a location. Events are queued
-// under mu, so that an older one never follows a newer one.
+// People maintains the contacts and tracks that one user's TAK clients see. A contact is an
+// entry that a client can write to, and a track is one device's marker on the map. A person's
+// first track also serves as their contact. A person without a track is a contact without a
+// location. Events are queued under mu, so that an older one never follows a newer one.
 type People struct {
 	Config
 
@@ -71,8 +72,8 @@ type track struct {
 
 func (ps *People) located(id PersonID) bool { return ps.tracks[id] != nil && ps.tracks[id][0] != nil }
 
-// Teams returns the colours that a person's devices name. A person whose first track was removed
-// keeps its colour.
+// Teams returns the team colours that a person's devices report. If the person's first track
+// was removed, the colour that it last had is included.
 func (ps *People) Teams(id PersonID) (colours []string) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -92,7 +93,7 @@ func (ps *People) Teams(id PersonID) (colours []string) {
 // note records a position, unless a newer one of the same device is known. It returns the
 // track's number, and whether the position was new. The number is negative if the person has
 // too many tracks.
-func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time) (n int, news bool) {
+func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time) (n int, isNew bool) {
 	id := p.ID
 	if ps.tracks[id] == nil {
 		ps.tracks[id] = new([maxTracks]*track)
@@ -115,8 +116,8 @@ func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time
 			return n, false
 		}
 	}
-	left := min(at.Time.Sub(now), 0) + cmp.Or(at.Span, DefaultSpan)
-	list[n] = &track{at, now.Add(max(left, 0) + goneTime), p, old.shared}
+	remaining := min(at.Time.Sub(now), 0) + cmp.Or(at.Span, DefaultSpan)
+	list[n] = &track{at, now.Add(max(remaining, 0) + goneTime), p, old.shared}
 	if namer, ok := ps.Desk.(trackNamer); ok && at.UID != "" {
 		namer.NameTrack(id, trackUID(id, n), at.UID)
 	}
@@ -215,7 +216,7 @@ func (v Voice) contact(p Person, team string) cot.Event {
 func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Screen) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	n, news := ps.note(ctx, p, at, ps.Now())
+	n, isNew := ps.note(ctx, p, at, ps.Now())
 	if n < 0 {
 		ps.Losses.Add(stream.Position, stream.TooMany, 1)
 		for _, c := range ps.Desk.Screens() {
@@ -224,7 +225,7 @@ func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Scr
 		return
 	}
 	for _, c := range ps.Desk.Screens() {
-		if news || c == newcomer {
+		if isNew || c == newcomer {
 			ps.show(ctx, c, ps.tracks[p.ID][n], n)
 		}
 	}

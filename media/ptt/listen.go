@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	spurtRetention = 20 * time.Second      // how long a spurt is kept after its last activity
+	spurtRetention = 20 * time.Second      // how long a spurt (the speech of one button press) is kept after its last activity
 	maxSpurts      = 64                    // spurts kept per channel; the oldest is dropped
 	maxEarly       = 16                    // packets per node that wait for their spurt's announcement
 	fewGaps        = 3                     // more missing packets than this indicate an outage, not random loss
 	nearLead       = 30 * time.Millisecond // playback delay on a fast route
 )
 
-// A spurt holds the packets and the state of the speech of one button press. The floor is the
-// right to speak, and a claim is a node's announcement that one of its users is speaking.
+// A spurt holds the packets and the state of the speech of one button press. Only one user may
+// speak at a time; that right is called the floor. A claim is a node's announcement that one of
+// its users is speaking.
 type spurt struct {
 	id            ID
 	from          identity.NodeID // zero for this node
@@ -30,7 +31,7 @@ type spurt struct {
 	began         time.Time
 	lastActivity  time.Time
 	over          bool                     // the speaker has stopped
-	whole         bool                     // the spurt is complete, and listeners confirm playback
+	whole         bool                     // the speaker finished normally, so listeners confirm playback
 	packets       [][]byte                 // nil where one is missing
 	ready         int                      // number of leading packets that may be given to browsers
 	heard         map[identity.UserID]bool // local users who have played all of it
@@ -84,9 +85,9 @@ func (n *net) tagged(from identity.NodeID, tag uint8) *spurt {
 	return n.newest(func(s *spurt) bool { return s.from == from && s.tag == tag })
 }
 
-func (n *net) newest(is func(*spurt) bool) *spurt {
+func (n *net) newest(match func(*spurt) bool) *spurt {
 	for _, s := range slices.Backward(n.spurts) {
-		if is(s) {
+		if match(s) {
 			return s
 		}
 	}
@@ -218,9 +219,9 @@ func (n *net) requestMissing(now time.Time, s *spurt) {
 	n.send(cascade.Frame{Class: cascade.Voice, To: s.from, Data: datagram{true, s.tag, first, bits[:last+1]}.encode()})
 }
 
-// playbackDelay returns how long a browser buffers before it plays. On a slow or long route that is
-// the time needed to notice a loss, when the next packet arrives, and to receive the
-// retransmission.
+// playbackDelay returns how long a browser buffers before it plays. On a slow or long route the
+// delay allows for repairing one lost packet. The loss is noticed only when the next packet
+// arrives, and the retransmission then takes a round trip.
 func (n *net) playbackDelay(s *spurt) time.Duration {
 	if o := n.nodes[s.from]; o != nil && o.far() {
 		return min(farBundle*Frame+o.retransmitTimeout()+Frame, 3*time.Second)
@@ -255,25 +256,26 @@ func (n *net) deliver() {
 // deliverSpurt sends a browser the events of a spurt that the browser lacks. It skips a spurt
 // that ended before the browser received its start.
 func (n *net) deliverSpurt(p *Page, s *spurt) {
-	given, begun := p.given[s]
-	if !begun && s.over || given > s.ready || begun && given == s.ready && !s.over {
+	sentCount, begun := p.given[s]
+	if !begun && s.over || sentCount > s.ready || begun && sentCount == s.ready && !s.over {
 		return
 	}
 	if !begun {
 		p.emit(&Event{Type: "start", Spurt: s.id, Page: s.page, User: s.user, Precedence: s.precedence, LeadMS: n.playbackDelay(s).Milliseconds()})
 	}
-	for ; given < s.ready; given++ {
-		p.emit(&Event{Type: "packet", Spurt: s.id, Packet: s.packets[given]})
+	for ; sentCount < s.ready; sentCount++ {
+		p.emit(&Event{Type: "packet", Spurt: s.id, Packet: s.packets[sentCount]})
 	}
-	if s.over && given == len(s.packets) {
-		given++
+	if s.over && sentCount == len(s.packets) {
+		sentCount++
 		p.emit(&Event{Type: "end", Spurt: s.id, Whole: s.whole})
 	}
-	p.given[s] = given
+	p.given[s] = sentCount
 }
 
-// Heard reports that the browser has played all of a spurt. The speaker is told once all listeners
-// at this node have reported. Without that confirmation the speaker sends a voice note.
+// Heard reports that the browser has played all of a spurt. The speaker is told once all
+// listeners at this node have reported. Without that confirmation the speaker's browser also
+// sends the speech as a voice note, an ordinary stored message.
 func (p *Page) Heard(id ID) {
 	p.do(func() {
 		n := p.net

@@ -20,11 +20,14 @@ const (
 	resyncMin = 2 * time.Second // first interval between resync requests to a node; it doubles
 	resyncMax = time.Minute
 
-	thinRate = 128_000                // bit/s below which a route is slow
+	// There are two thresholds for a route's rate. Below cascade.VoiceRate (14 kbit/s) a route
+	// is unusable, and its node gets no live audio. A usable route below thinRate, in bit/s, is
+	// slow: it carries live audio, but only within Budget.
+	thinRate = 128_000
 	longRTT  = 100 * time.Millisecond // round-trip time above which a route is long
 )
 
-// A net is a group's channel at this node. It exists while a browser is connected to it.
+// A net is a group's push-to-talk channel at this node. It exists while a browser is connected to it.
 type net struct {
 	*Station
 	cover // encrypts and signs control messages
@@ -33,8 +36,8 @@ type net struct {
 	busy  bool // the timer runs at busyTick
 
 	pages   map[ID]*Page                 // the local browsers
-	nodes   map[identity.NodeID]*node    // nodes whose route is fast enough for voice
-	partial bool                         // some nodes' routes are too slow for voice; their links are left free for voice notes
+	nodes   map[identity.NodeID]*node    // the other nodes that have a usable route, slow or not
+	partial bool                         // some nodes have an unusable route; their links are left free for recorded voice notes
 	floor   floor.Floor[identity.NodeID] // decides who may speak
 	spurts  []*spurt                     // oldest first
 	own     *spurt                       // the local spurt that holds the floor, or nil
@@ -42,21 +45,21 @@ type net struct {
 	air     *rate.Limiter                // enforces Budget on slow routes, in bits
 }
 
-// A node holds the state of another node on the channel.
+// A node is what the local node knows about one remote node on the channel.
 type node struct {
-	cascade.Way
-	pages         map[ID]remote
-	needsResync   bool // this node may have missed some of its control messages
-	resyncAt      time.Time
-	resyncBackoff time.Duration
-	answered      time.Time  // when its last resync request was answered
-	early         []datagram // packets that arrived before their spurt was announced
+	cascade.Way                 // the route to the remote node
+	pages         map[ID]remote // the remote node's browsers
+	needsResync   bool          // control messages from the remote node may have been missed, so it must be asked for its state (a resync)
+	resyncAt      time.Time     // earliest time of the next resync request to the remote node
+	resyncBackoff time.Duration // current interval between those requests
+	answered      time.Time     // when a resync request from the remote node was last answered
+	early         []datagram    // packets that arrived before their spurt was announced
 }
 
-// A remote is a browser on another node, with its device's proof.
+// A remote is a browser on another node.
 type remote struct {
 	Listener
-	proof []byte
+	proof []byte // the signature with which the user's device vouches that the browser's key is that user's
 }
 
 // thin reports whether the route is slow, so that Budget applies.
@@ -92,8 +95,8 @@ func (s *Station) open(in identity.Conversation) (*net, error) {
 	return n, nil
 }
 
-// step runs change under the lock, and then cleans up and delivers events. It does nothing if
-// the channel has been closed.
+// step calls the given function under the lock, and then cleans up and delivers events. It does
+// nothing if the channel has been closed.
 func (n *net) step(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -154,8 +157,8 @@ func (n *net) sendControl(dest identity.NodeID, w controlMessage) {
 	}
 }
 
-// send sends a frame and charges it to the budget. If some nodes are too slow for voice, a
-// broadcast is addressed to each of the others separately.
+// send sends a frame and, if it crosses a slow route, charges it to Budget. If some nodes have
+// an unusable route, a broadcast is instead addressed to each node with a usable one.
 func (n *net) send(f cascade.Frame) {
 	if len(n.nodes) == 0 {
 		return

@@ -23,7 +23,7 @@ type Page struct {
 	members []Member                 // as the page's user knows them
 	speaks  map[identity.UserID]bool // for each member who is not barred, whether they may speak
 	people  *Event                   // the last "people" event sent
-	holder  ID                       // the spurt (one press's speech) last reported as holding the floor
+	holder  ID                       // the spurt (one press's speech) last reported as holding the floor, the right to speak
 	given   map[*spurt]int           // packets sent of each spurt, plus one once its end was sent
 	boxes   *rate.Limiter            // limits the encrypted keys that the browser sends
 	presses *rate.Limiter            // limits its requests to speak
@@ -78,7 +78,8 @@ func (p *Page) Hand(boxes []Box) {
 	})
 }
 
-// do runs change as a step of the channel, unless the page has been disconnected.
+// do calls the given function under the channel's lock (see net.step), unless the page has been
+// disconnected.
 func (p *Page) do(change func()) {
 	p.net.step(func() {
 		if p.err == nil {
@@ -119,7 +120,8 @@ func (p *Page) emit(e *Event) {
 	}
 }
 
-// fail closes the events channel. The page is removed at the end of the channel's current step.
+// fail closes p.events. The page is removed from the push-to-talk channel before the lock is
+// released.
 func (p *Page) fail(why error) {
 	if p.err == nil {
 		p.err = why

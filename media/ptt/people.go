@@ -10,10 +10,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// handleReach records which nodes are reachable with voice, and asks new ones for their state. It
-// tells a local speaker if the number of frames per packet must change.
+// handleReach records which nodes have a route that is fast enough for voice, and asks new ones
+// for their state. It tells a local speaker if the number of audio frames per packet must
+// change.
 func (n *net) handleReach(ways []cascade.Way) {
-	before, bundle := n.nodes, n.framesPerPacket()
+	before, framesBefore := n.nodes, n.framesPerPacket()
 	n.nodes = make(map[identity.NodeID]*node, len(ways))
 	n.partial = false
 	for _, way := range ways {
@@ -33,7 +34,7 @@ func (n *net) handleReach(ways []cascade.Way) {
 		}
 	}
 	n.emitListeners()
-	if n.own != nil && n.framesPerPacket() != bundle {
+	if n.own != nil && n.framesPerPacket() != framesBefore {
 		n.pages[n.own.page].emit(&Event{Type: "granted", Spurt: n.own.id, Bundle: n.framesPerPacket()})
 	}
 }
@@ -56,7 +57,7 @@ func (n *net) answerResync(o *node) {
 	o.answered = time.Now()
 	ids := slices.Collect(maps.Keys(n.pages))
 	for part := range slices.Chunk(ids, vouchersPerMessage) {
-		w := controlMessage{Kind: kindHere, Pages: ids, Ask: o.needsResync} // this node's own request may have arrived too early
+		w := controlMessage{Kind: kindHere, Pages: ids, Ask: o.needsResync} // ask again: the other node may have dropped the first request, if it did not know this node yet
 		for _, id := range part {
 			w.Vouchers = append(w.Vouchers, n.pages[id].voucher)
 		}
@@ -81,8 +82,8 @@ func (n *net) handlePageList(o *node, w controlMessage) {
 			o.pages[id] = remote{Listener{id, user, v.Key}, v.Proof}
 		}
 	}
-	// A node without browsers leaves the topic. So an empty list from a node that is still in
-	// the topic is an old list that the bus has replayed.
+	// A node without browsers leaves the channel's publish/subscribe topic. So an empty list
+	// from a node that is still subscribed is an old list that the bus has replayed.
 	o.needsResync = len(w.Pages) == 0 || len(o.pages) < len(w.Pages)
 	if !o.needsResync {
 		o.resyncBackoff = 0
@@ -106,8 +107,8 @@ func (n *net) recheckListeners() {
 	n.emitListeners()
 }
 
-// notary returns the Notary of any local page. They are equivalent, because all use the node's
-// roster.
+// notary returns the Notary, which verifies device signatures, of any local browser. All are
+// equivalent, because all use the node's roster.
 func (n *net) notary() Notary {
 	for _, p := range n.pages {
 		return p.notary
@@ -124,9 +125,9 @@ func (n *net) hasRoom() bool {
 	return count < MaxInNet
 }
 
-func (n *net) anyPage(is func(*Page) bool) bool {
+func (n *net) anyPage(match func(*Page) bool) bool {
 	for _, p := range n.pages {
-		if is(p) {
+		if match(p) {
 			return true
 		}
 	}

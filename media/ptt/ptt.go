@@ -1,6 +1,6 @@
-// Package ptt is the node's side of push-to-talk. It grants the floor, forwards encrypted packets
-// from the speaker's browser to the listeners, repairs packet loss, and reports who has heard. It
-// cannot decrypt the packets.
+// Package ptt is the node's side of push-to-talk. It grants the floor (the right to speak),
+// forwards encrypted packets from the speaker's browser to the listeners, repairs packet loss,
+// and reports who has heard. It cannot decrypt the packets.
 //
 // Start with [Station.Join], which connects a browser to a group's channel and returns a [Page]. In
 // this package a "net" is a channel, a "page" is a connected browser, and a "spurt" is the audio of
@@ -121,6 +121,7 @@ type Entry struct {
 
 // A Notary signs with a user's device key, and verifies the signatures of other devices.
 type Notary interface {
+	// Vouch signs a statement. The resulting proof identifies the signing device.
 	Vouch(statement []byte) (proof []byte, err error)
 	// Voucher and Owner return the user whose device made a proof, provided that the device is
 	// still valid. Owner does not verify the signature. Neither blocks.

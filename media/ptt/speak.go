@@ -66,8 +66,8 @@ func (p *Page) Speak(packet []byte) {
 	})
 }
 
-// Release ends the spurt and frees the floor. If the flag whole is set, the spurt is complete,
-// and listeners confirm that they have played it.
+// Release ends the spurt and frees the floor. The argument is true if the spurt is complete;
+// listeners then confirm that they have played it.
 func (p *Page) Release(whole bool) {
 	p.do(func() {
 		if p.hasFloor() {

@@ -26,7 +26,7 @@ type controlMessage struct {
 	Tag        uint8             `cbor:"4,keyasint,omitempty"`
 	Precedence uint8             `cbor:"5,keyasint,omitempty"`
 	Count      uint16            `cbor:"6,keyasint,omitempty"` // packets so far
-	Whole      bool              `cbor:"7,keyasint,omitempty"` // no voice note follows if all listeners confirm playback
+	Whole      bool              `cbor:"7,keyasint,omitempty"` // the spurt is complete; the speaker also sends it as a voice note unless all listeners confirm playback
 	Ask        bool              `cbor:"8,keyasint,omitempty"` // requests the recipient's browsers and running spurt
 	Pages      []ID              `cbor:"9,keyasint,omitempty"`
 	Vouchers   []voucher         `cbor:"10,keyasint,omitempty"`

@@ -18,6 +18,10 @@ import (
 	"outrider/offline/policy"
 )
 
+// Two networks federate by an agreement, which has a half signed by an admin of each. One admin
+// makes an offer, the first half. The other admin accepts it and returns an answer, which adds
+// the second half. The first admin then accepts the answer. Offers and answers are passed by
+// hand as text, called a paper, and checked by comparing a short code.
 var _ Federation = (*Border)(nil)
 
 func refuse(is error, format string, args ...any) error {
@@ -198,7 +202,7 @@ func (b *Border) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Ag
 	}
 	at := b.Now()
 	if l := b.currentView().with(theirs.Root.ID()); l != nil && !l.Void && !at.After(l.Pact.Signed) {
-		at = l.Pact.Signed.Add(time.Millisecond) // outrank the previous statement, whatever its signer's clock showed
+		at = l.Pact.Signed.Add(time.Millisecond) // the newest statement about an agreement applies, so be later than the previous one even if its signer's clock was ahead
 	}
 	w, err := federation.Standing(b.Roster.Root().ID(), a, out.Name, at, admin.Key, admin.Cert)
 	if err != nil {
@@ -280,24 +284,24 @@ func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agre
 	if err != nil {
 		return out, err
 	}
-	var words []federation.Word
+	var statements []federation.Word
 	for _, p := range b.Book.Pacts() { // earlier agreements too, or one of them could come back into force
 		if p.Theirs.Root.ID() == v.links[i].network() && p.Parting == nil {
 			w, err := federation.Parting(b.Roster.Root().ID(), p.Sum(), admin.Key, admin.Cert)
 			if err != nil {
 				return out, err
 			}
-			words = append(words, w)
+			statements = append(statements, w)
 		}
 	}
-	err = b.publish(ctx, words...)
+	err = b.publish(ctx, statements...)
 	return b.describe(b.currentView().with(v.links[i].network())), err
 }
 
 // publish queues signed federation statements for this network's mesh, and waits until this
 // node has applied them.
-func (b *Border) publish(ctx context.Context, words ...federation.Word) (err error) {
-	for _, w := range words {
+func (b *Border) publish(ctx context.Context, statements ...federation.Word) (err error) {
+	for _, w := range statements {
 		err = errors.Join(err, b.Publish(w.Object()))
 	}
 	b.Published(ctx)

@@ -65,7 +65,8 @@ func newConnection(g *gate, conn io.ReadWriteCloser, agreement federation.Sum) *
 	return c
 }
 
-// link returns this connection's agreement, or nil if it was replaced or has nothing left to send.
+// link returns this connection's agreement with its current state. It returns nil if the
+// agreement was replaced, or if it has ended and nothing remains to be exchanged under it.
 func (c *connection) link() *link {
 	if l := c.b.currentView().with(c.network); l != nil && l.Sum() == c.agreement && c.open(l) {
 		return l
@@ -127,16 +128,16 @@ func (c *connection) offerLoop(ctx context.Context) error {
 
 // offerWords offers the current statements for agreement l, and forgets those that are obsolete.
 func (c *connection) offerWords(l *link) error {
-	words, err := c.gateway.exports.words(l)
-	now := map[bundle.ID]bool{}
-	for _, w := range words {
+	statements, err := c.gateway.exports.words(l)
+	current := map[bundle.ID]bool{}
+	for _, w := range statements {
 		id := bundle.ID(w.ID())
-		now[id] = true
+		current[id] = true
 		c.add(id, &item{offer: frameWords, word: w})
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.items, func(id bundle.ID, it *item) bool { return it.word != nil && !now[id] })
+	maps.DeleteFunc(c.items, func(id bundle.ID, it *item) bool { return it.word != nil && !current[id] })
 	return err
 }
 
@@ -347,7 +348,7 @@ func (c *connection) read(ctx context.Context) error {
 		}
 		c.received.Add(uint64(n))
 		if l := c.link(); l != nil && (!l.over() || f.Kind == frameWant || f.Kind == frameGot || f.Kind == frameWords) {
-			c.handling.Store(true) // a termination must be acknowledged before the connection ends
+			c.handling.Store(true) // keep the writer from closing the connection before it has acknowledged the other side's termination of the agreement
 			err = c.handleFrame(ctx, l, f)
 			c.handling.Store(false)
 		}
@@ -452,7 +453,9 @@ func (c *connection) takeBundle(ctx context.Context, raw []byte) error {
 	if err != nil || !crosses(unit.Header.Kind) {
 		return errFrame
 	}
-	if notes, _ := c.gateway.served.networkOf(unit.Header.Tag); !notes.IsZero() { // a note tells the gateway what to forward out of this network, so only this network's nodes may send one
+	// A note is a bundle that tells this gateway what to forward out of this network. Only this
+	// network's nodes may send one, so the other gateway must not use a note's tag.
+	if noteNetwork, _ := c.gateway.served.networkOf(unit.Header.Tag); !noteNetwork.IsZero() {
 		return errFrame
 	}
 	id := unit.ID()

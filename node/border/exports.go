@@ -18,7 +18,7 @@ type exports struct {
 	b *Border
 
 	mu     sync.Mutex
-	opened map[[32]byte]roster.Export // decrypted control objects by the payload's hash; Plain is nil for one that is not exported
+	opened map[[32]byte]roster.Export // decrypted control objects (signed records such as certificates) by the payload's hash; Plain is nil for one that is not exported
 	rolls  map[federation.Sum]roll    // the latest roll for each agreement
 }
 
@@ -50,7 +50,7 @@ func (x *exports) words(l *link) ([]federation.Word, error) {
 		}
 		x.rolls[l.Sum()] = r
 	}
-	words, admins := []federation.Word{r.word}, map[string]bool{}
+	statements, admins := []federation.Word{r.word}, map[string]bool{}
 	for _, o := range list {
 		if !o.Holder.IsZero() && !l.Lets(o.Holder) {
 			continue
@@ -58,12 +58,12 @@ func (x *exports) words(l *link) ([]federation.Word, error) {
 		for _, a := range o.Admins {
 			if !admins[string(a)] {
 				admins[string(a)] = true
-				words = append(words, federation.Person(home, a))
+				statements = append(statements, federation.Person(home, a))
 			}
 		}
-		words = append(words, federation.Person(home, o.Plain))
+		statements = append(statements, federation.Person(home, o.Plain))
 	}
-	return words, nil
+	return statements, nil
 }
 
 // open returns the stored control objects that may be exported, in dependency order.

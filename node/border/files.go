@@ -53,10 +53,10 @@ func (fs *files) retryAll() {
 // it is waiting for that.
 func (fs *files) leavesArrived(root blob.Root) {
 	fs.mu.Lock()
-	short := fs.peerWaiting[root]
+	peerWaits := fs.peerWaiting[root]
 	delete(fs.peerWaiting, root)
 	fs.mu.Unlock()
-	if short {
+	if peerWaits {
 		_ = fs.c.reply(frame{Kind: frameMore, Root: root[:]}) // if this fails, the other side retries by itself
 	}
 }

@@ -25,7 +25,7 @@ const (
 	frameGot               // IDs: items that the sender has stored durably, or does not need
 	frameWord              // Data: a statement
 	frameBundle            // Data: a bundle
-	framePurge             // Data: a purge record
+	framePurge             // Data: a purge record, which deletes a bundle from all nodes
 	frameAsk               // requests leaves. Root; Place: the group's index; Leaves: a bit for each missing leaf
 	frameProof             // Root; Place: the group's index; Data: the group's Merkle proof
 	frameLeaf              // Root; Place: the leaf's index; Data: the leaf

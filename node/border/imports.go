@@ -144,7 +144,8 @@ func (in *imports) prune(ctx context.Context) error {
 	return nil
 }
 
-// importWord publishes a statement from the other gateway as a control object of this network.
+// importWord publishes a signed statement from the other gateway, about its users or the
+// agreement, to all nodes of this network.
 func (b *Border) importWord(ctx context.Context, w federation.Word) error {
 	payload, err := b.Roster.Seal(w.Object())
 	if err != nil {

@@ -120,17 +120,17 @@ func (p *gateway) handshake(ctx context.Context, raw net.Conn, dialled bool) (*t
 
 // dial connects to the other gateway whenever a connection is needed and there is none.
 func (g *gate) dial(ctx context.Context) {
-	var called *link
+	var lastDialled *link
 	for pause := time.Second; ctx.Err() == nil; sleep.For(ctx, pause) {
 		l := g.b.currentView().with(g.network)
 		pause = min(2*pause, maxPause)
 		if l == nil || !g.open(l) {
 			continue
 		}
-		if g.activeConnection() != nil || called == nil || called.Sum() != l.Sum() || called.state != l.state {
+		if g.activeConnection() != nil || lastDialled == nil || lastDialled.Sum() != l.Sum() || lastDialled.state != l.state {
 			pause = time.Second
 		}
-		called = l
+		lastDialled = l
 		for _, addr := range l.Pact.Theirs.Addrs {
 			if began := time.Now(); g.activeConnection() == nil && g.call(ctx, addr) && time.Since(began) > simultaneousDialWindow {
 				pause = time.Second
@@ -149,18 +149,18 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 
 // call dials one address and runs the connection until it ends. It reports whether the expected
 // gateway answered.
-func (g *gate) call(ctx context.Context, addr netip.AddrPort) (met bool) {
+func (g *gate) call(ctx context.Context, addr netip.AddrPort) (answered bool) {
 	raw, err := g.b.Dial(ctx, addr.String())
 	if err != nil {
 		return false
 	}
 	defer raw.Close()
 	conn, l, err := g.handshake(ctx, raw, true)
-	met = err == nil && l.network() == g.network
-	if met {
+	answered = err == nil && l.network() == g.network
+	if answered {
 		g.runConnection(ctx, conn, l, true)
 	}
-	return met
+	return answered
 }
 
 // listen opens or closes the gateway's port, which is open only while an agreement needs it.

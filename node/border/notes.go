@@ -60,7 +60,7 @@ func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) e
 	if told && now.Sub(last) < noteEvery {
 		return nil
 	}
-	var key bundle.PurgeKey // the key is discarded, so the note is never purged: another gateway may need it
+	var key bundle.PurgeKey // a bundle can be purged (deleted from the mesh) only with this key; it is discarded, because another gateway may need the note
 	rand.Read(key[:])
 	unit, err := bundle.New(bundle.Header{
 		Version: bundle.Version, Tag: n.to, Precedence: bundle.Priority, Lifetime: b.maxDelay(), Commitment: key.Commit(n.to), Kind: bundle.KindMessage,
@@ -153,9 +153,9 @@ func (s *served) listen(ctx context.Context, links []*link) error {
 	return s.b.Store.Commit(ctx, ops...)
 }
 
-// networkOf returns the network for which t is a note tag, and the one for which it is a served
-// tag. Each is zero if there is none.
-func (s *served) networkOf(t identity.Tag) (notes, mail identity.NetworkID) {
+// networkOf returns the network whose notes are addressed to t, and the network to which
+// bundles with tag t are forwarded. Each is zero if there is none.
+func (s *served) networkOf(t identity.Tag) (noteNetwork, servedNetwork identity.NetworkID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.notes[t], s.tags[t].to

@@ -51,14 +51,14 @@ func newGateway(b *Border) *gateway {
 }
 
 // open reports whether this node has anything to exchange with the other gateway under
-// agreement l. That is so while l is not over, and after this network has ended l, until the
-// other side has acknowledged that.
+// agreement l. That is so in two cases: the agreement is not over, or this network has ended it
+// and the other gateway has not acknowledged that yet.
 func (g *gate) open(l *link) bool {
 	if l.Pact.Ours.Border != g.b.self() {
 		return false
 	}
-	told := g.endAcknowledged.Load()
-	return !l.over() || l.state == parted && !l.TheyParted && g.b.Now().Before(l.Until()) && (told == nil || *told != l.Sum())
+	acknowledged := g.endAcknowledged.Load()
+	return !l.over() || l.state == parted && !l.TheyParted && g.b.Now().Before(l.Until()) && (acknowledged == nil || *acknowledged != l.Sum())
 }
 
 // follow starts and stops listening, dialling and serving tags as the agreements require. Calls
@@ -144,15 +144,17 @@ func (p *gateway) handleEvents(ctx context.Context, events *mesh.Subscription) {
 // arrived handles a bundle with a watched tag. The bundle is either a note, which names a
 // further tag to forward, or a message to offer to the other gateway.
 func (p *gateway) arrived(ctx context.Context, e mesh.Arrived) error {
-	notes, mail := p.served.networkOf(e.Tag)
-	if !notes.IsZero() {
-		tag, err := p.served.take(ctx, notes, e.ID)
-		if c := p.gate(notes).activeConnection(); err == nil && c != nil {
-			return c.offerTag(tag) // offer the tag's stored bundles, since the agent does not report again one that a local user has opened
+	noteNetwork, servedNetwork := p.served.networkOf(e.Tag)
+	if !noteNetwork.IsZero() {
+		tag, err := p.served.take(ctx, noteNetwork, e.ID)
+		if c := p.gate(noteNetwork).activeConnection(); err == nil && c != nil {
+			// Offer the bundles with this tag that are already stored. The agent would not
+			// report those that a local user has already opened.
+			return c.offerTag(tag)
 		}
 		return err
 	}
-	if c := p.gate(mail).activeConnection(); c != nil {
+	if c := p.gate(servedNetwork).activeConnection(); c != nil {
 		if r, err := p.b.Store.Bundle(e.ID); err == nil {
 			c.offerRecord(r)
 		}
@@ -174,20 +176,21 @@ func (p *gateway) each(do func(*connection)) {
 	}
 }
 
-// simultaneousDialWindow is how long a connection dialled by the gateway with the lower id
-// takes precedence over one dialled by the other.
+// simultaneousDialWindow settles which connection survives when both gateways dial each other
+// at once. For this long after it began, a connection dialled by the gateway with the lower ID
+// is not replaced by one that the other gateway dialled.
 const simultaneousDialWindow = 5 * time.Second
 
 // runConnection runs a new connection in place of the previous one, which may be dead without
 // either side knowing.
 func (g *gate) runConnection(ctx context.Context, conn net.Conn, l *link, dialled bool) {
 	defer conn.Close()
-	first := dialled == (g.b.self().Compare(l.Pact.Theirs.Border) < 0)
+	byLower := dialled == (g.b.self().Compare(l.Pact.Theirs.Border) < 0)
 	run, end := context.WithCancel(ctx)
 	defer end()
 	c := newConnection(g, conn, l.Sum())
 	g.state.Lock()
-	if g.current != nil && g.dialledByLower && !first && time.Since(g.since) < simultaneousDialWindow {
+	if g.current != nil && g.dialledByLower && !byLower && time.Since(g.since) < simultaneousDialWindow {
 		g.state.Unlock()
 		return
 	}
@@ -196,7 +199,7 @@ func (g *gate) runConnection(ctx context.Context, conn net.Conn, l *link, dialle
 	}
 	g.current = c
 	g.end = end
-	g.dialledByLower = first
+	g.dialledByLower = byLower
 	g.since = time.Now()
 	g.state.Unlock()
 

@@ -8,11 +8,15 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Federation makes and ends agreements with other networks.
+// Federation makes and ends agreements with other networks. One network's admin makes an offer.
+// The other network's admin accepts it, which produces an answer. The first admin then accepts
+// that answer.
 type Federation interface {
 	Agreements(context.Context) wire.Agreements
+	// Offer signs this network's half of an agreement, and returns it as text for the other admin.
 	Offer(context.Context, wire.AgreementTerms) (wire.AgreementPaper, error)
-	// Accept signs the other admin's offer, or that admin's answer to this network's offer.
+	// Accept signs the other admin's offer, or that admin's answer to this network's offer. In
+	// the first case the result has Answers set to true, and holds the answer to send back.
 	Accept(context.Context, wire.AgreementTerms) (wire.AgreementPaper, error)
 	// Part permanently ends the agreement with a network.
 	Part(context.Context, wire.AgreementTerms) (wire.Agreement, error)

@@ -15,7 +15,8 @@ import (
 	"outrider/offline/roster"
 )
 
-// The states of an agreement. Messages are exchanged only while it is in force.
+// The states of a federation agreement with another network. Messages are exchanged only while
+// it is in force.
 const (
 	inForce = "in_force"
 	// These states are final.
@@ -36,7 +37,7 @@ type link struct {
 	federation.Pact
 	chat.Partner
 	state string
-	notes []identity.Tag // the tags (bundle addresses) at which the gateway is told what to forward: this agreement's, then those of earlier ones
+	notes []identity.Tag // the tags (bundle addresses) of the notes that tell the gateway what to forward: the tag for this agreement, then those for earlier ones
 }
 
 func (l *link) network() identity.NetworkID { return l.Abroad.Network }
@@ -114,8 +115,8 @@ func (v *view) with(network identity.NetworkID) *link {
 }
 
 // findPeople maps other networks' users to their agreements. It leaves out ids that two
-// networks claim: an admin chooses ids freely, and could otherwise enter the conversations of
-// another network's user.
+// networks claim. An admin chooses user ids freely, and could otherwise give a user the id of
+// somebody in another network, to get into that person's conversations.
 func (b *Border) findPeople(v *view) {
 	twice := map[identity.UserID]bool{}
 	for _, l := range v.links {
@@ -205,9 +206,9 @@ func (b *Border) participants(names []string) (people []identity.UserID, changed
 			changed = g.Issued
 		}
 	}
-	rest, readers := slices.Contains(names, policy.Default), b.readers()
+	includesUngrouped, readers := slices.Contains(names, policy.Default), b.readers()
 	for _, u := range b.Roster.Users() {
-		if (in[u.ID] || rest && !grouped[u.ID]) && u.Roles&identity.RoleGuest == 0 && !u.Frozen && !slices.Contains(readers, u.ID) &&
+		if (in[u.ID] || includesUngrouped && !grouped[u.ID]) && u.Roles&identity.RoleGuest == 0 && !u.Frozen && !slices.Contains(readers, u.ID) &&
 			b.understands(u.ID) && b.Rules.Policy(u.ID).NoOtherNetworks == "" {
 			people = append(people, u.ID)
 		}
@@ -222,8 +223,9 @@ func (v *view) samePeople(o *view) bool {
 	return slices.EqualFunc(v.partners, o.partners, func(p, q *chat.Partner) bool { return slices.Equal(p.Ours, q.Ours) && slices.Equal(p.Theirs, q.Theirs) })
 }
 
-// TagKeys returns the keys from which certain tags (bundle addresses) are derived: those at
-// which other networks' users send new conversation keys to users here.
+// TagKeys returns a key for each agreement under which messages may still be in transit.
+// Another network's users derive from it the tags (bundle addresses) to which they send new
+// conversation keys for users here.
 func (b *Border) TagKeys() [][32]byte { return b.currentView().tagKeys }
 
 // All returns the other networks with which there is an agreement, in any state. It implements

@@ -15,14 +15,15 @@ import (
 	"outrider/mesh/egress"
 )
 
-// A Link is the mesh link beside which a Lane is opened. Both lead to the same neighbour.
+// A Link is an established mesh connection to a neighbour. A Lane is opened beside it, to the
+// same neighbour.
 type Link interface{ Info() cla.Info }
 
 // Lanes opens datagram paths alongside links.
 type Lanes interface {
-	// Open opens a Lane to a link's neighbour. The callback hear receives each datagram and
-	// must not retain it. The callback returns true if the datagram was authentic and the
-	// newest so far.
+	// Open opens a Lane to a link's neighbour. The callback receives each datagram and must not
+	// retain it. The callback returns true if the datagram was authentic and the newest so far;
+	// the lane then sends to the port that this datagram came from.
 	Open(to Link, hear func(sealed []byte) bool) (Lane, error)
 }
 

@@ -1,6 +1,6 @@
-// Package datagram provides a datagram channel beside a link: a UDP path to the link's
-// neighbour (UDP, Lane), encryption with keys exchanged over the link (Seal), and replay
-// detection by packet number (Window).
+// Package datagram provides a datagram channel beside a mesh link, the reliable connection to a
+// neighbour. It has a UDP path to that neighbour (UDP, Lane), encryption with keys exchanged
+// over the mesh link (Seal), and replay detection by packet number (Window).
 package datagram
 
 import "encoding/binary"

@@ -37,8 +37,8 @@ func standsIf(ok bool) verdict {
 // An outcome holds the verdicts on all operations.
 type outcome struct {
 	verdicts []verdict // by op.index
-	// The field "only" restricts some removals: they take effect against just these of the
-	// users that they name. See breakCycle.
+	// The field "only" restricts some removals. A removal can name several users; one that is
+	// listed here takes effect only against the users in its set. See breakCycle.
 	only map[*op]map[identity.UserID]bool
 }
 
@@ -57,8 +57,11 @@ func (c *outcome) clone() outcome { return outcome{slices.Clone(c.verdicts), map
 // builds on, all of its ancestors.
 //
 // An operation is void if its grant, the operation that gave its author the needed role, is
-// void, or if a removal of its author overrides it. A witness of a removal is another user who
-// built on it in time, which means before learning that the removal's author was removed too.
+// void, or if a removal of its author overrides it.
+//
+// A removed user could backdate a removal of somebody else, by naming old parents. The evidence
+// that a removal was not backdated is a witness: another user who built on that removal in
+// time, which means before learning that its author had been removed.
 //
 // The indexes of operations differ between replicas, so no decision may depend on them, except
 // that parents come before children.
@@ -68,8 +71,9 @@ type judge struct {
 	owners
 
 	outcome
-	// firstPass is the outcome of a pass that ignores witnesses. It is computed only if
-	// removals form a cycle, and decides who may be a witness in the second pass.
+	// firstPass is the outcome of judging the whole log without regard to witnesses. It is kept
+	// only if removals form a cycle. The log is then judged a second time, and firstPass shows
+	// which users were removed and so cannot be witnesses.
 	firstPass *outcome
 	hasCycle  bool         // some removals depend on each other
 	kept      map[*op]bool // removals that stand only because they were witnessed in time
@@ -106,9 +110,10 @@ func (l *Log) Judge(f Facts) *Room {
 	return j.room()
 }
 
-// vouch voids the operations of revoked keys and of users over their quota. It exempts an
-// operation on which a valid operation builds, because that shows that the operation came
-// first. An operation in Facts.Timely is exempt from the revocation.
+// vouch voids the operations of revoked keys, and of users who have exceeded their quota of
+// operations. It exempts an operation on which a valid operation builds: the later operation's
+// author accepted it, so it counts as made in time. An operation in Facts.Timely is exempt from
+// the revocation.
 func (j *judge) vouch() {
 	j.vouched[0] = true
 	for i, o := range slices.Backward(j.ops) {
@@ -139,8 +144,9 @@ func (j *judge) fragile() (out []Hash) {
 	return out
 }
 
-// threats yields the removals that void o if they stand: those that take the needed role from
-// o's author, and are neither ancestors of o's grant nor descendants of o.
+// threats yields the removals that void o if they stand. A threat takes from o's author the
+// role that o needs. A removal is no threat if it is an ancestor of o's grant, because the role
+// was then given again, or if it is a descendant of o, because o then came first.
 func (j *judge) threats(o *op) iter.Seq[*op] {
 	return func(yield func(*op) bool) {
 		for _, r := range j.removals[o.author] {
@@ -175,11 +181,13 @@ func (j *judge) barred(o *op) bool {
 	return j.of(o.grant) == void
 }
 
-// keepWitnessed validates removals whose authors had not yet heard of their own removal,
-// provided that another member witnessed them in time. Such removals are kept because excluding
-// somebody by mistake is easier to correct than admitting somebody. The witness is required
-// because a removed user could otherwise keep removing members, with operations that name old
-// parents and so appear to predate that user's own removal.
+// keepWitnessed lets a removal stand although its author was being removed at the same time.
+// The author must not have known that, and another member must have witnessed the removal in
+// time.
+//
+// Such removals are kept because excluding somebody by mistake is easier to correct than
+// admitting somebody. Without the need for a witness, a removed user could keep removing
+// members with backdated operations.
 func (j *judge) keepWitnessed(ops []*op) {
 	w := j.witnesses(func(c *op) bool { return j.of(c) == stands })
 	j.kept = map[*op]bool{}

@@ -6,34 +6,51 @@ import (
 	"outrider/mesh/identity"
 )
 
-// This file resolves cycles: sets of operations (signed changes to a room) whose verdicts
-// depend on each other, as when two moderators concurrently remove each other. A verdict says
-// whether an operation stands (takes effect) or is void. It depends on the operation's grant,
-// which gave its author the needed role, and on its threats, the removals of its author that
-// would void it.
+// This file decides conflicting changes to a room, as when two moderators remove each other.
 //
-// Each operation names as its parents the latest operations that its author knew. An author can
-// therefore backdate an operation by naming older parents. The evidence against that is a
-// witness: a third user whose own operation descends from one removal, and was made before that
-// user learned of the opposing removal.
+// A room's log is a graph of signed changes, called operations. Each operation names as its
+// parents the latest operations that its author knew. The judge gives each operation a verdict:
+// it stands (takes effect) or is void. An operation stands if both of these hold:
+//   - Its grant stands. The grant is the operation that gave the author the needed role.
+//   - None of its threats stands. A threat is a removal of the author that would void the
+//     operation.
+//
+// Example: Anna and Max are moderators, and Wim is a member. In operation A, Anna removes Max.
+// In operation M, which does not descend from A, Max removes both Anna and Wim. A is a threat
+// to M and M is a threat to A, so neither can be decided first. They form a cycle (a "knot" in
+// ROOMS.md). Max may have acted in good faith. Or he may have seen A, and backdated M by naming
+// older parents. There are two outcomes:
+//   - Wim made an operation that descends from A, before he learned of M. Wim is then a witness
+//     for A. A stands and M is void, so only Max is out.
+//   - Neither A nor M has a witness. Both stand, but only against the authors of the cycle's
+//     operations. Anna and Max are out, and Wim stays. So by backdating, Max can remove nobody
+//     but his opponent.
+//
+// A user whom somebody outside the dispute has removed must not count as a witness. But who is
+// removed is known only once the log has been judged. A log with a cycle is therefore judged in
+// two passes. The first pass ignores witnesses, and serves only to find out who is removed. The
+// second pass starts afresh, counts witnesses, and gives the verdicts that are used.
 
-// maxRounds limits the attempts to shrink a cycle before breakCycle decides it. It bounds the work.
+// maxRounds bounds the work on one cycle. A round decides some of the cycle's operations, and
+// then searches the rest for smaller cycles. After maxRounds rounds, breakCycle decides all
+// that remain. Rounds are counted separately in each of the two passes.
 const maxRounds = 4
 
-// decideInOrder decides the undecided operations among ops, each after those on which it
-// depends. It finds cycles with Tarjan's algorithm for strongly connected components.
+// decideInOrder decides the undecided operations among ops, each after its grant and its
+// threats. It finds cycles with Tarjan's algorithm for strongly connected components. The last
+// argument counts the rounds already spent on these operations.
 func (j *judge) decideInOrder(ops []*op, round int) {
 	reached := map[*op]int{} // position on the stack
 	var stack []*op
 	var visit func(o *op) int
 	visit = func(o *op) (lowest int) {
-		if at, ok := reached[o]; ok {
-			return at
+		if position, ok := reached[o]; ok {
+			return position
 		}
-		at := len(stack)
-		reached[o] = at
+		position := len(stack)
+		reached[o] = position
 		stack = append(stack, o)
-		lowest = at
+		lowest = position
 		if j.of(o.grant) == undecided {
 			lowest = min(lowest, visit(o.grant))
 		}
@@ -42,9 +59,9 @@ func (j *judge) decideInOrder(ops []*op, round int) {
 				lowest = min(lowest, visit(r))
 			}
 		}
-		if lowest == at {
-			j.decideComponent(slices.Clone(stack[at:]), round)
-			stack = stack[:at]
+		if lowest == position {
+			j.decideComponent(slices.Clone(stack[position:]), round)
+			stack = stack[:position]
 		}
 		return lowest
 	}
@@ -55,8 +72,14 @@ func (j *judge) decideInOrder(ops []*op, round int) {
 	}
 }
 
-// decideComponent decides a strongly connected component. Its dependencies outside the
-// component are already decided.
+// decideComponent decides a strongly connected component: a single operation, or a cycle. All
+// operations outside the component on which it depends are already decided.
+//
+// For a cycle it takes the first of these steps that applies. After either of the first two,
+// the undecided rest goes into the next round.
+//   - Void the operations that earlier verdicts already override.
+//   - Decide the removals that have a witness.
+//   - Decide the whole cycle with breakCycle.
 func (j *judge) decideComponent(cycle []*op, round int) {
 	if len(cycle) == 1 {
 		j.settle(cycle[0])
@@ -75,6 +98,8 @@ func (j *judge) decideComponent(cycle []*op, round int) {
 		return
 	}
 	// Witnessed removals win, so that a removed user cannot retaliate with a backdated removal.
+	// The exception is a barred removal: its grant is void, or its author knew that they had
+	// lost the role themselves.
 	for _, o := range seen {
 		j.verdicts[o.index] = standsIf(!j.barred(o))
 	}
@@ -92,9 +117,9 @@ func (j *judge) voidOverridden(cycle []*op) (some bool) {
 	return some
 }
 
-// witnessed splits the removals of a cycle into those with a witness and those without.
-// Witnesses count only in the judge's second pass, because the first pass determines who may be
-// one.
+// witnessed splits the removals of a cycle into those with a witness and those without. The
+// parties to the dispute, who are the authors of these removals, cannot be witnesses. In the
+// first pass, which ignores witnesses, it returns all removals as unwitnessed.
 func (j *judge) witnessed(cycle []*op) (seen, unseen []*op) {
 	removals := slices.DeleteFunc(slices.Clone(cycle), func(o *op) bool { return !o.removes() })
 	if j.firstPass == nil {
@@ -112,10 +137,12 @@ func (j *judge) witnessed(cycle []*op) (seen, unseen []*op) {
 	return seen, unseen
 }
 
-// removedBeside reports whether somebody outside the dispute has removed the author of o, so
-// that o cannot serve as a witness. The parties are the users in the dispute. Their removals
-// are ignored, because otherwise each party would remove the other's witnesses. A removal that
-// the owner made counts even if the owner is a party.
+// removedBeside reports whether o cannot serve as a witness because its author was removed,
+// according to the first pass. It considers only removals that were made by the owner, or by a
+// user who is not a party to the dispute.
+//
+// If removals made by the parties counted, each party could disqualify the other's witnesses.
+// In the example, Wim can be a witness for A although M names him.
 func (j *judge) removedBeside(o *op, parties map[identity.UserID]bool) bool {
 	if j.byOwner[o.index] {
 		return false // no removal voids an operation that the owner made
@@ -128,9 +155,13 @@ func (j *judge) removedBeside(o *op, parties map[identity.UserID]bool) bool {
 	return false
 }
 
-// breakCycle decides a cycle whose order cannot be determined. Each of its removals stands,
-// unless the removal is void regardless of the cycle. The removals in the parameter "unseen"
-// have no witness, and take effect only against the authors of the cycle's operations.
+// breakCycle decides a cycle that witnesses have not resolved. All of its removals stand,
+// except barred ones: those whose grant is void, or whose author knew that they had lost the
+// role themselves. The cycle's other operations are then decided as usual.
+//
+// One removal can name several users. A removal without a witness, as listed in the last
+// argument, removes only those named users who are authors of the cycle's operations. In the
+// example, M takes effect against Anna but not against Wim.
 func (j *judge) breakCycle(cycle, unseen []*op) {
 	inside := authors(cycle)
 	for _, o := range unseen {

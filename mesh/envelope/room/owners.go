@@ -37,9 +37,10 @@ func (j *judge) judgeOwners() {
 	}
 }
 
-// asOwner reports whether an operation's author owned the room when making it. Two concurrent
-// transfers are both valid: nothing shows which was backdated, and an arbitrary choice could
-// lock out the true owner.
+// asOwner reports whether an operation's author owned the room when making it. If an owner
+// transfers the room to two users concurrently, both transfers are valid: nothing shows which
+// of them falsely claims to be the earlier, and an arbitrary choice could lock out the true
+// owner.
 func (j *judge) asOwner(o *op) bool {
 	g := o.grant
 	return g.gives(o.author) == Owner && j.of(g) == stands &&

@@ -33,9 +33,10 @@ type View struct {
 	// confirmed change stays valid if its issuer's key is revoked, and a confirmed removal
 	// stays valid if its issuer is removed too.
 	Unconfirmed []identity.UserID
-	// Unsettled lists, sorted by ID, the users who lost a role only through somebody who was
-	// concurrently losing their own role. A moderator should remove or demote these users
-	// again. Until then they can remove others with operations that claim to be older.
+	// Unsettled lists, sorted by ID, the users who were removed or demoted by somebody who was
+	// losing their own role at the same time. The listed users have lost their role, but can
+	// still remove others with backdated operations. To stop that, a moderator should remove or
+	// demote them again.
 	Unsettled []identity.UserID
 	// Branches is the number of valid operations that no other follows. One operation can merge
 	// envelope.MaxOpParents of them.
@@ -237,9 +238,10 @@ func (j *judge) unsettled() (users []identity.UserID) {
 }
 
 // heads returns the valid operations that no other valid one follows. They become the parents
-// of the next operation, which can name only a few. So heads of branches that change members or
-// settings come first, and a member cannot displace them by creating branches without changes.
-// Void operations are excluded, because following one would confirm it.
+// of the next operation, which can name only a few parents. Heads of branches that change
+// members or settings therefore come first. Otherwise a member could crowd them out by creating
+// many branches without changes. Void operations are excluded, because following one would
+// confirm it.
 func (j *judge) heads() []*op {
 	heads := j.tips(func(*op) bool { return true })
 	slices.SortFunc(heads, func(a, b *op) int { return older(b, a) })

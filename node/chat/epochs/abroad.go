@@ -19,9 +19,9 @@ func (pp *People) PartnerIn(c identity.Conversation) *chat.Partner {
 	return pp.partner(func(p *chat.Partner) bool { return c.Kind == chat.KindRoom && p.Room == c.ID })
 }
 
-func (pp *People) partner(is func(*chat.Partner) bool) *chat.Partner {
+func (pp *People) partner(match func(*chat.Partner) bool) *chat.Partner {
 	all := pp.Cfg.Partners.All()
-	if i := slices.IndexFunc(all, is); i >= 0 {
+	if i := slices.IndexFunc(all, match); i >= 0 {
 		return all[i]
 	}
 	return nil
@@ -58,8 +58,10 @@ func Directory(cfg *chat.Config, user identity.UserID) []chat.User {
 }
 
 // JudgeBorder is the keyring's callback that checks the members of an epoch (the period of one
-// conversation key) against the federation agreements. A refused epoch is retried, because the
-// agreement or an update to it may still arrive.
+// conversation key) against the federation agreements. The first argument identifies the pair
+// of federated networks that the epoch was started for; it is zero for an epoch within this
+// network. A refused epoch is retried, because the agreement or an update to it may still
+// arrive.
 func (pp *People) JudgeBorder(border identity.NetworkID, group identity.Conversation, members []envelope.Member) error {
 	want := pp.PartnerIn(group)
 	for _, m := range members {
@@ -119,7 +121,8 @@ func (ar *Archive) isFederatedArchive(u identity.UserID) bool {
 }
 
 // Crosses reports whether an epoch includes a federated network. The federation gateway then
-// subscribes to the epoch's tags (its bundles' addresses), although it hosts no reader.
+// subscribes to the epoch's tags (its bundles' addresses), although none of the epoch's members
+// need be on the gateway's node.
 func (ep *Epochs) Crosses(e envelope.EpochID) bool {
 	if len(ep.Cfg.Partners.All()) == 0 {
 		return false

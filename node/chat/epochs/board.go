@@ -9,9 +9,10 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A Board holds the restore state of the machine that this device runs on. It decides whether
-// the device may still send. Sending stops for good when another machine has been restored from
-// this machine's backup.
+// A Board holds the restore state of the machine that this device runs on. Here a device is a
+// user's keys, and a machine is the hardware that holds them. A restore from a backup can put
+// the same device on a second machine. The Board decides whether the device may still send:
+// sending stops for good when another machine has been restored from this machine's backup.
 type Board struct {
 	history.Owner
 	recs *history.Records

@@ -26,12 +26,12 @@ const bucketDone = "chat-done"
 // no other user here still needs. The callback must return all users of this node whom the
 // bundles with a given tag (address) are for. The watched tags do not show that, because a user
 // who has not received the epoch's key yet does not watch its tags.
-func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat.Arrived, others func(identity.Tag) []identity.UserID) error {
+func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat.Arrived, usersOfTag func(identity.Tag) []identity.UserID) error {
 	var ids []bundle.ID
 	readers := map[identity.Tag][]identity.UserID{}
 	for _, ev := range evs {
 		if _, known := readers[ev.Tag]; !known {
-			readers[ev.Tag] = append(w.By(ev.Tag), others(ev.Tag)...)
+			readers[ev.Tag] = append(w.By(ev.Tag), usersOfTag(ev.Tag)...)
 		}
 		if w.markDone(user, ev.ID, readers[ev.Tag]) {
 			ids = append(ids, ev.ID)
@@ -109,13 +109,13 @@ func (w *Watched) Had(user identity.UserID, id bundle.ID) bool {
 // recently consumed bundles in w.consumed, and drops the older of the two sets.
 func (w *Watched) Flush(ctx context.Context) error {
 	w.mu.Lock()
-	news := maps.Clone(w.doneBy)
+	pending := maps.Clone(w.doneBy)
 	if now := w.cfg.Clock.Elapsed(); now-w.rotatedAt >= time.Minute {
 		w.consumed, w.rotatedAt = [2]map[bundle.ID]bool{{}, w.consumed[0]}, now
 	}
 	w.mu.Unlock()
 	ops, err := w.sweep(ctx)
-	for id, users := range news {
+	for id, users := range pending {
 		var value []byte
 		for _, u := range users {
 			value = append(value, u[:]...)
@@ -134,7 +134,7 @@ func (w *Watched) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.doneBy, func(id bundle.ID, users []identity.UserID) bool {
-		written, ok := news[id]
+		written, ok := pending[id]
 		return ok && slices.Equal(users, written)
 	})
 	return err

@@ -30,8 +30,8 @@ import (
 var ErrNoKeys = errors.New("chat: no keys of the recipient")
 
 // wrapPatience is how long an epoch stays in use while one of its wraps is unacknowledged. A
-// wrap expires after the network's maximum lifetime, so messages written much later would
-// outlive the wrap that carries their key.
+// wrap expires after the network's maximum lifetime. If the epoch stayed in use, a recipient
+// who was away that long could still receive its later messages, but no longer their key.
 const wrapPatience = 24 * time.Hour
 
 // A wrapRecord is a wrap that this device sent and that its recipient has not confirmed. A wrap
@@ -40,10 +40,11 @@ type wrapRecord struct {
 	Epoch envelope.EpochID `cbor:"1,keyasint"`
 	At    int64            `cbor:"2,keyasint"`           // s of Clock.Elapsed
 	Own   bool             `cbor:"3,keyasint,omitempty"` // it is for another device of this user
-	// Homes are up to MaxHomes nodes that host the recipient and have taken the wrap. While the
-	// recipient is logged out, their node does not know the epoch's tags (bundle addresses),
-	// and cannot report that a message has reached its reader's node. So any bundle of the
-	// epoch that one of these nodes takes counts as being at the recipient's node.
+	// Homes are up to MaxHomes nodes that host the recipient and have taken the wrap. They let
+	// the sender see that a message has reached the recipient's node. That node cannot report
+	// it while the recipient is logged out, because it does not know the epoch's tags (bundle
+	// addresses) yet. So any bundle of the epoch that one of these nodes takes counts as having
+	// reached the recipient's node.
 	Homes []identity.NodeID `cbor:"4,keyasint,omitempty"`
 }
 
@@ -122,8 +123,9 @@ func (ep *Epochs) EpochAmong(ctx context.Context, c identity.Conversation, other
 	return ep.epochAmong(ctx, c, others, p, false)
 }
 
-// EpochOfMessage is EpochAmong for a stored message. A message that is re-encrypted always uses
-// the newest epoch, because a reader could not open an earlier one.
+// EpochOfMessage is EpochAmong for a stored message. A message that is encrypted for the first
+// time may reuse an earlier epoch. One that is being re-encrypted always uses the newest epoch,
+// because it is resent for a recipient who could not decrypt it in an earlier one.
 func (ep *Epochs) EpochOfMessage(ctx context.Context, r *history.Record, others []identity.UserID) (envelope.EpochID, error) {
 	return ep.epochAmong(ctx, r.To(), others, r.Prec, len(r.Sealings()) == 0)
 }

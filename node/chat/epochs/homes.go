@@ -8,9 +8,11 @@ import (
 	"outrider/node/chat/history"
 )
 
-// Certificates do not say which node hosts a device. That is inferred in two cases: a user has
-// as many node certificates as devices, or a node has delivered a device's bundle directly, as
-// its origin. A wrong guess delays delivery by some seconds; see mesh/internal/router.
+// Knowing which nodes host a message's recipients lets the mesh route it to them. Certificates
+// do not say which node hosts a device, so that is inferred in two ways. If a user has as many
+// node certificates as devices, those nodes host the devices. And if a node has directly
+// delivered a device's bundle as the bundle's origin, that node hosts the device. A wrong guess
+// delays delivery by some seconds; see mesh/internal/router.
 
 // Readers lists the nodes of all devices that read the messages of an epoch (the period of one
 // key). It returns nil if one of those nodes is not known.

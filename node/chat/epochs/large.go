@@ -15,13 +15,16 @@ import (
 const (
 	// smallRoom is the most devices for which a room's epochs (the periods of one key) work as
 	// in a direct chat. Each device then gets the key in its own bundle, called a wrap, and
-	// sends receipts at once. Larger rooms use the cheaper large-group epochs.
+	// sends receipts at once. Larger rooms use large-group epochs, which distribute the key in
+	// fewer bytes.
 	smallRoom = 8
 	// thinRoom replaces smallRoom on a slow channel, where each wrap can take seconds.
 	thinRoom = 3
 	// plainRoom replaces smallRoom while a member's release does not support large-group epochs.
 	plainRoom = 64
-	// warmBytes is the approximate size of an epoch's secret when sent within a direct chat.
+	// warmBytes is the approximate size of an epoch's secret when it is sent as a message in an
+	// existing direct chat instead of in a wrap. Devices that get the secret that way are
+	// called warm.
 	warmBytes = 230
 )
 
@@ -48,16 +51,16 @@ func (ep *Epochs) directEpochs(to []envelope.Recipient) map[identity.DeviceID]en
 	// This device, the user's other devices and the archive's devices are members of every such
 	// epoch.
 	all := []envelope.Member{{User: ep.User, Device: ep.Device}}
-	of := map[identity.UserID][]envelope.Member{}
+	devicesOf := map[identity.UserID][]envelope.Member{}
 	for _, r := range to {
 		if m := (envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags}); r.User == ep.User || r.Flags != 0 {
 			all = append(all, m)
 		} else {
-			of[r.User] = append(of[r.User], m)
+			devicesOf[r.User] = append(devicesOf[r.User], m)
 		}
 	}
 	out := map[identity.DeviceID]envelope.EpochID{}
-	for u, devices := range of {
+	for u, devices := range devicesOf {
 		if e, ok := ep.Ring.EpochFor(ep.SealedAs(identity.With(u)), slices.Concat(all, devices)); ok && ep.supportsLargeEpochs(u) && !ep.unconfirmed(e) {
 			for _, m := range devices {
 				out[m.Device] = e

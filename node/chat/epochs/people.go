@@ -35,11 +35,12 @@ type Rooms interface {
 	// JudgeEpoch returns an error if a room's new epoch (period of one key) must not be
 	// accepted. It must not call the keyring.
 	JudgeEpoch(c identity.Conversation, issuer identity.UserID) error
-	// Removers returns the members who are likely to remove others.
+	// Removers returns a room's owner and moderators.
 	Removers(c identity.Conversation) []identity.UserID
 }
 
-// Removers returns the members of a room who are likely to remove others.
+// Removers returns a room's owner and moderators, who may remove members. If a large room's key
+// is distributed through a key tree, their devices get the tree's master key.
 func (pp *People) Removers(c identity.Conversation) []identity.UserID { return pp.rooms().Removers(c) }
 
 // Group returns the membership provider for a kind of conversation, or nil if the kind is unknown.
@@ -181,13 +182,15 @@ func (pp *People) Revoked() (since time.Time, is bool) {
 	return since, true
 }
 
-// maxUsersToAskAll is the largest network in which a restored device also sends resend requests
-// to users it has never written to. Nodes of releases that cannot detect a restore learn the
-// device's new keys from those requests.
+// maxUsersToAskAll is the most users that a network may have for Acquainted to list them all.
 const maxUsersToAskAll = 64
 
-// Acquainted lists the user's conversations and, in a small network, a direct chat with every
-// user. It may contain duplicates.
+// Acquainted lists the conversations in which this device asks for messages to be resent, after
+// it was restored from a backup or has lost stored messages. The list may contain duplicates.
+//
+// It has the user's own conversations and, in a small network, a direct chat with every user,
+// even one to whom this user has never written. The reason is that nodes of older releases
+// cannot detect a restore. They learn the restored device's new keys from its resend request.
 func (pp *People) Acquainted() (in []identity.Conversation) {
 	for _, v := range pp.hist.Convs {
 		in = append(in, v.To())
@@ -230,7 +233,8 @@ func (pp *People) RevokedThere(c identity.Conversation) bool {
 	return pp.All(c, pp.Cfg.Roster.Revoked)
 }
 
-// JudgeGroup is the keyring's callback that decides whether a group's epoch may be opened.
+// JudgeGroup is the keyring's callback that decides whether to accept a group's new epoch
+// (period of one key), given who started it and who its members are.
 func (pp *People) JudgeGroup(c identity.Conversation, issuer identity.UserID, members []identity.UserID) error {
 	if c.Kind == chat.KindRoom {
 		return pp.rooms().JudgeEpoch(c, issuer)
@@ -259,8 +263,9 @@ func (pp *People) Partner(c identity.Conversation) chat.Person {
 	return chat.Person{Name: c.String()}
 }
 
-// Incarnation is a number that changes when a person gets another device or one of theirs is
-// restored. They may then have lost whatever they were sent before.
+// Incarnation returns a number that changes when a user gets another device, or when one of
+// their devices is restored from a backup. The user may then have lost whatever they were sent
+// before.
 func (pp *People) Incarnation(u identity.UserID) (sum uint32) {
 	for _, d := range pp.Cfg.Roster.Devices(u) {
 		sum += binary.BigEndian.Uint32(d.ID[:]) + lastRestore(d.Prekeys)

@@ -10,8 +10,9 @@ import (
 )
 
 // Trim cuts lists of message index ranges to the size limits of a receipt, modifying them in
-// place. It drops the ranges of live positions first, then the oldest, which earlier receipts
-// have covered.
+// place. Each list covers one chain: the numbered messages of one device under one conversation
+// key. Trim drops the ranges of live positions first, and then the oldest ranges, which earlier
+// receipts have covered.
 func Trim(chains []envelope.ChainRanges) []envelope.ChainRanges {
 	chains = chains[max(0, len(chains)-content.MaxChains):]
 	for i, c := range chains {
@@ -72,15 +73,15 @@ const MaxNews = 4096
 // News yields up to MaxNews indexes that are in the first list of ranges but not in the second.
 func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 	return func(yield func(uint32) bool) {
-		left := MaxNews
+		remaining := MaxNews
 		for _, r := range told {
 			for n := uint64(r.From); n <= uint64(r.To); n++ {
 				if i := slices.IndexFunc(seen, func(s envelope.Range) bool { return uint64(s.From) <= n && n <= uint64(s.To) }); i >= 0 {
 					n = uint64(seen[i].To)
 					continue
 				}
-				left--
-				if left < 0 || !yield(uint32(n)) {
+				remaining--
+				if remaining < 0 || !yield(uint32(n)) {
 					return
 				}
 			}
@@ -88,7 +89,7 @@ func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 	}
 }
 
-// AddPlace adds the chain index (the message number) of bundle b to the given ranges.
+// AddPlace adds the index (the message number) of bundle b to the ranges of b's chain.
 func AddPlace(chains []envelope.ChainRanges, b history.SealedRecord) []envelope.ChainRanges {
 	i := slices.IndexFunc(chains, func(c envelope.ChainRanges) bool { return c.Epoch == b.Epoch && c.Slot == b.Slot })
 	if i < 0 {

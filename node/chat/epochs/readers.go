@@ -84,6 +84,8 @@ func (ar *Archive) Hear() *archiveState {
 		}
 		next.Readers = append(next.Readers, rec)
 	}
+	// If disk damage has destroyed policies, the list of archive users may be incomplete, so
+	// nobody is dropped from it.
 	if ar.Cfg.Archive.Lost() {
 		for _, old := range ar.State.Readers {
 			if !slices.ContainsFunc(next.Readers, func(r readerRecord) bool { return r.User == old.User }) {
@@ -142,10 +144,11 @@ func (ar *Archive) hasReader(members []envelope.Member, reader identity.UserID) 
 }
 
 // Permit checks the members of an epoch that another device started against the archive rules.
-// The time argument is the epoch's start by the issuer's clock. An epoch may lack an archive
-// user if it began before that user was designated. The issuer could lie about the start, so
-// such an epoch is accepted only for Config.MaxDelay, the time for which honest bundles can be
-// in transit.
+// The time argument is the epoch's start by the issuer's clock.
+//
+// An epoch may lack an archive user if it began before that user was designated. The issuer
+// could lie about the start. Such an epoch is therefore accepted only for Config.MaxDelay after
+// this device learnt of the archive user, which is as long as honest bundles can be in transit.
 func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 	sentMS := int64(min(sent, 1<<62))
 	for _, r := range ar.State.Readers {
@@ -157,10 +160,10 @@ func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 			return ar.Refused(ErrUnarchived, members)
 		}
 	}
-	before := len(ar.State.Readers) > 0 && !slices.ContainsFunc(ar.State.Readers, func(r readerRecord) bool { return sentMS >= r.Since })
+	predatesArchive := len(ar.State.Readers) > 0 && !slices.ContainsFunc(ar.State.Readers, func(r readerRecord) bool { return sentMS >= r.Since })
 	for _, m := range members {
 		known := m.Flags&envelope.MemberCompliance == 0 || m.User == ar.User || ar.Reader(m.User) != nil || slices.Contains(ar.State.Past, m.User) || ar.isFederatedArchive(m.User)
-		if !known && !before {
+		if !known && !predatesArchive {
 			return ar.Refused(ErrUnknownReader, members)
 		}
 	}

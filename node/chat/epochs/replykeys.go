@@ -13,16 +13,19 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// An epoch is the period for which a conversation uses one key. That key is usually sent
-// encrypted to a prekey, which a device publishes in advance. A reply key is instead a one-time
-// key that a device offers for the next epoch. An epoch started with reply keys leaves no
-// secret that could decrypt a recording of its key's transfer, so erased messages become
-// unrecoverable at once.
+// An epoch is the period for which a conversation uses one key. The device that starts an
+// epoch, its issuer, usually sends that key encrypted to a prekey, which each device publishes
+// in advance. A prekey's secret is kept for a while. Somebody who recorded the traffic and
+// later captures the device could use that secret to recover erased messages.
 //
-// On fast links, conversations move to such epochs automatically. A device that opens an epoch
-// started with a prekey sends the issuer a reply key, and the issuer starts a new epoch. The
-// same happens when a message arrives in an epoch that is half-way to its end or still depends
-// on a prekey. Keys travel in an otherwise empty receipt, which release 1 ignores.
+// A reply key is a one-time key that a device offers for the next epoch, in place of its
+// prekey. Its secret is not kept after use, so erased messages become unrecoverable at once.
+//
+// On fast links, conversations move to epochs with reply keys automatically. A device that
+// opens an epoch started with a prekey sends the issuer a reply key, and the issuer starts a
+// new epoch. The same happens when a message arrives in an epoch that is half-way to its end or
+// still depends on a prekey. Reply keys travel in an otherwise empty receipt, which release 1
+// ignores.
 
 // Daily limits on the reply keys sent to one device, when prompted by an epoch start and by a
 // message.
@@ -41,9 +44,9 @@ type offerCount struct {
 	count int
 }
 
-// Offer schedules a reply key for a device that has sent in epoch e. The key goes out when t is
-// durable. The last argument is the daily limit for that device.
-func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, most int) {
+// Offer schedules a reply key for a device that has sent in epoch e. The key goes out once
+// transaction t is durable. The last argument is the daily limit for that device.
+func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, dailyLimit int) {
 	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) || rk.epochs.EpochByRadio(e) {
 		return
 	}
@@ -53,20 +56,20 @@ func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.Device
 		return
 	}
 	t.Finally(func(ctx context.Context) {
-		if err := rk.send(ctx, e, to, most); err != nil && !history.Quiet(err) {
+		if err := rk.send(ctx, e, to, dailyLimit); err != nil && !history.Quiet(err) {
 			// The key is not retried, because the next epoch prompts another offer.
 			rk.Cfg.Log.Warn("chat: offer a reply key", "err", err)
 		}
 	})
 }
 
-func (rk *ReplyKeys) send(ctx context.Context, e envelope.EpochID, to identity.DeviceID, most int) error {
+func (rk *ReplyKeys) send(ctx context.Context, e envelope.EpochID, to identity.DeviceID, dailyLimit int) error {
 	now, n := rk.Cfg.Clock.Elapsed(), rk.offered[to]
 	if n == nil || now-n.since >= 24*time.Hour {
 		n = &offerCount{since: now}
 		rk.offered[to] = n
 	}
-	if n.count >= most || rk.epochs.Ring.Spent(e) || !rk.epochs.Ring.Wanting(e) {
+	if n.count >= dailyLimit || rk.epochs.Ring.Spent(e) || !rk.epochs.Ring.Wanting(e) {
 		return nil
 	}
 	n.count++

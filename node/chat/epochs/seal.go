@@ -30,7 +30,7 @@ func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Durati
 
 // SealAfter is like Seal. For a live position, the first argument is the bundle of the previous
 // position, which the new bundle replaces in the mesh.
-func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
+func (ep *Epochs) SealAfter(previous bundle.ID, e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
 	if ep.arch.Archives() {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", envelope.ErrReceiveOnly)
 	}
@@ -44,11 +44,12 @@ func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Prece
 	}
 	key, flags := bundle.PurgeKey(d.PurgeKey()), ep.flags(e, in.Type, live)
 	var s series
-	// A live position joins a series, in which each bundle replaces the previous one without a
-	// purge record. That is not possible with an archive user or a sole reader, who need the
-	// purge record.
+	// A live position joins a series, in which each bundle replaces the previous one in the
+	// mesh. That saves sending a purge record, the order to delete a bundle, for each old
+	// position. A series is not possible if the epoch has an archive user or only one reading
+	// device, because both cases rely on purge records.
 	if flags == bundle.FlagLive && !d.ReaderPurges() {
-		s = ep.nextInSeries(before, d.Tag(), life)
+		s = ep.nextInSeries(previous, d.Tag(), life)
 		key = s.purgeKey()
 	}
 	h, err := ep.header(bundle.Header{Tag: d.Tag(), Precedence: p, Lifetime: life, Kind: bundle.KindMessage, Flags: flags, Serial: s.serial()}, key)

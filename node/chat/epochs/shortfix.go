@@ -7,7 +7,8 @@ import (
 	"outrider/mesh/envelope/content"
 )
 
-// Shortest returns the shortest form of a message that all readers of an epoch understand.
+// Shortest returns a live location in its compact encoding, if all devices of an epoch (the
+// period of one conversation key) understand that. It returns any other message unchanged.
 func (ep *Epochs) Shortest(e envelope.EpochID, in envelope.Inner) envelope.Inner {
 	short, ok := content.Shorten(in)
 	if !ok {

@@ -57,9 +57,9 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 	return nil
 }
 
-// NoteTags adds the tags of a new epoch (the period of one key) to t. They must be durable
-// before the epoch is used, because EpochOf needs them to request a resend of an undecryptable
-// bundle.
+// NoteTags adds the tags of a new epoch (the period of one key) to transaction t. The tags must
+// be durable before the epoch is used. If a bundle later cannot be decrypted, EpochOf finds its
+// epoch by these tags, so that a resend can be requested.
 func (ep *Epochs) NoteTags(t *history.Tx, id envelope.EpochID) {
 	name, tags := history.RecTags+id.String(), []byte{}
 	for _, tag := range ep.Ring.EpochTags(id) {
@@ -68,8 +68,8 @@ func (ep *Epochs) NoteTags(t *history.Tx, id envelope.EpochID) {
 	ep.recs.Put(t, name, tags)
 }
 
-// laterTags returns the tags of epochs that only a later version can read, so that their
-// bundles keep arriving at this node.
+// laterTags returns the tags of stored epochs that only a later version of this program can
+// read, so that their bundles keep arriving at this node after a downgrade.
 func (ep *Epochs) laterTags() (tags []identity.Tag) {
 	for name, value := range ep.recs.Records(history.RecTags) {
 		var id envelope.EpochID

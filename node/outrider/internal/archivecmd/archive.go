@@ -3,7 +3,9 @@
 // messages from the node to the archive directory, is in archive.go.
 //
 // The archive user, called the reader in code, receives a copy of every message and signs the
-// archive. The logbook is the archive's audit log.
+// archive. An archive consists of journals, which are append-only, hash-chained log files. One
+// journal holds the messages. Three more make up the audit log, which the code also calls the
+// logbook: network changes, read receipts, and actions on the archive.
 package archivecmd
 
 import (

@@ -20,10 +20,10 @@ import (
 )
 
 // An action is an operation on an archive, such as a search or an export, to be recorded in the
-// audit log.
+// archive's audit log.
 type action struct {
-	// kind is one of the compliance.Act constants. subject is the user or conversation
-	// concerned. The field words describes the action for people.
+	// The field "kind" is one of the compliance.Act constants, "subject" is the user or
+	// conversation concerned, and "words" describes the action for people.
 	kind, subject, words string
 	facts                map[string]string // further details, by name
 }
@@ -72,17 +72,17 @@ func loggedInReader(ctx context.Context, c *cli.Client) (compliance.Person, erro
 func (b *auditLog) close() { _ = b.j.Close() } // all appends have been synced
 
 // write appends an action, with the account and the machine that performed it.
-func (b *auditLog) write(what action) error {
+func (b *auditLog) write(act action) error {
 	host, _ := os.Hostname() // optional: the account matters more
 	account := strconv.Itoa(os.Getuid())
 	if u, err := user.Current(); err == nil {
 		account = u.Username
 	}
 	facts := map[string]string{"account": cmp.Or(os.Getenv("SUDO_USER"), account), "host": host}
-	for k, v := range what.facts {
+	for k, v := range act.facts {
 		facts[k] = v
 	}
-	r := compliance.NewEvent(time.Now(), what.words, compliance.Event{Kind: what.kind, Subject: what.subject, Facts: facts}, rand.Text())
+	r := compliance.NewEvent(time.Now(), act.words, compliance.Event{Kind: act.kind, Subject: act.subject, Facts: facts}, rand.Text())
 	r.Sender, r.Outrider.From = b.reader.Name, b.reader.ID
 	if line, err := r.Encode(); err != nil || len(line) > compliance.MaxAct {
 		return cli.UsageError("the request exceeds the audit log's limit of %d bytes per action; split it up", compliance.MaxAct)
@@ -92,11 +92,11 @@ func (b *auditLog) write(what action) error {
 
 // writeSigned appends an action that is valid only with the archive user's signature, and has
 // it signed.
-func (b *auditLog) writeSigned(ctx context.Context, what action) (compliance.Proof, error) {
+func (b *auditLog) writeSigned(ctx context.Context, act action) (compliance.Proof, error) {
 	if b.noReader != nil {
 		return compliance.Proof{}, b.noReader
 	}
-	if err := b.write(what); err != nil {
+	if err := b.write(act); err != nil {
 		return compliance.Proof{}, err
 	}
 	return b.sign(ctx)
@@ -118,13 +118,13 @@ func (b *auditLog) sign(ctx context.Context) (compliance.Proof, error) {
 
 // logAction appends an action to the audit log, and signs it if the archive user is logged in.
 // Otherwise the next signature covers it.
-func logAction(ctx context.Context, c *cli.Client, o compliance.Options, what action) error {
+func logAction(ctx context.Context, c *cli.Client, o compliance.Options, act action) error {
 	b, err := openAuditLog(ctx, c, o)
 	if err != nil {
 		return err
 	}
 	defer b.close()
-	if err = b.write(what); err == nil && b.noReader == nil {
+	if err = b.write(act); err == nil && b.noReader == nil {
 		_, _ = b.sign(ctx) // on failure the next signature covers it
 	}
 	return err
@@ -132,12 +132,12 @@ func logAction(ctx context.Context, c *cli.Client, o compliance.Options, what ac
 
 // logAccess records an access to an archive; call it before showing any content. It does
 // nothing if the archive has no audit log, and only warns if the log is read-only or corrupt.
-func logAccess(ctx context.Context, a *cli.App, o compliance.Options, what action) error {
+func logAccess(ctx context.Context, a *cli.App, o compliance.Options, act action) error {
 	if !o.HasLogbook() {
 		return nil
 	}
 	c, _ := a.Client() // nil if this machine has no node
-	switch err := logAction(ctx, c, o, what); {
+	switch err := logAction(ctx, c, o, act); {
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		_, _ = fmt.Fprintln(a.Err, "outrider: the archive cannot be written, so this is not in its audit log")
 	case errors.Is(err, compliance.ErrDamaged):

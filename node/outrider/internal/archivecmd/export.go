@@ -125,21 +125,21 @@ func exportArchive(ctx context.Context, a *cli.App, o archiveExport) error {
 		return nil
 	}
 	showFaults(func(format string, args ...any) { _, _ = fmt.Fprintf(a.Err, format, args...) }, rep)
-	left := fmt.Sprintf("; %s left out", cli.Plural(rep.Spoilt, "line was", "lines were"))
+	leftOut := fmt.Sprintf("; %s left out", cli.Plural(rep.Spoilt, "line was", "lines were"))
 	if o.all || rep.Spoilt == 0 {
-		left = ""
+		leftOut = ""
 	}
-	return &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the archive failed verification" + left, Next: "outrider archive verify " + cli.OneWord(o.Dir)}
+	return &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the archive failed verification" + leftOut, Next: "outrider archive verify " + cli.OneWord(o.Dir)}
 }
 
 // exportTo writes the export and its companion files, none of which may exist yet. rep is the
 // archive's verification report.
 func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.Report) error {
-	taken := []string{participantsFile(o.to)}
+	companions := []string{participantsFile(o.to)}
 	if !rep.Sound() {
-		taken = append(taken, findingsFile(o.to))
+		companions = append(companions, findingsFile(o.to))
 	}
-	for _, path := range append(taken, o.to) {
+	for _, path := range append(companions, o.to) {
 		if _, err := os.Lstat(path); o.to != "" && !errors.Is(err, os.ErrNotExist) {
 			return cli.ExistsFailure(path)
 		}

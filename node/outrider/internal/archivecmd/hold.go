@@ -50,8 +50,7 @@ the release and must be logged in on this node.`,
 }
 
 // holdCmd completes c as a command that changes the legal holds and then lists them. The
-// function passed as change returns the action to record in the audit log, or nil if the holds
-// stay as they are.
+// callback returns the action to record in the audit log, or nil if the holds stay as they are.
 func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*action, error), c *cobra.Command) *cobra.Command {
 	var o archiveHold
 	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault)
@@ -86,8 +85,8 @@ func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []
 }
 
 // changeHolds returns the holds in force. If o names a user or conversation, it first calls the
-// function change and records the resulting action. Holds are stored as signed actions in the
-// audit log.
+// callback and records the action that the callback returns. Holds are stored only as signed
+// actions in the archive's audit log.
 func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*action, error)) ([]inquiry.Hold, error) {
 	c, err := a.Client()
 	if err != nil {
@@ -96,12 +95,12 @@ func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(con
 	if _, err := loggedInReader(ctx, c); err != nil { // check before an audit log is created
 		return nil, err
 	}
-	acts, err := openAuditLog(ctx, c, o.Options)
+	actionLog, err := openAuditLog(ctx, c, o.Options)
 	if err != nil {
 		return nil, err
 	}
-	defer acts.close()
-	proof, err := acts.writeSigned(ctx, action{kind: compliance.ActLook, words: "looked at the holds"})
+	defer actionLog.close()
+	proof, err := actionLog.writeSigned(ctx, action{kind: compliance.ActLook, words: "looked at the holds"})
 	if err != nil {
 		return nil, err
 	}
@@ -109,11 +108,11 @@ func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(con
 	if err != nil || o.target == "" {
 		return holds, err
 	}
-	what, err := change(ctx, acts, o, holds)
-	if err != nil || what == nil {
+	act, err := change(ctx, actionLog, o, holds)
+	if err != nil || act == nil {
 		return holds, err
 	}
-	if _, err := acts.writeSigned(ctx, *what); err != nil {
+	if _, err := actionLog.writeSigned(ctx, *act); err != nil {
 		return nil, err
 	}
 	return inquiry.Holds(o.Options, proof.By)
@@ -129,11 +128,11 @@ func (o archiveHold) newAction(kind, verb string) *action {
 }
 
 // placeHold returns the action that places a hold, or nil if the hold exists already.
-func placeHold(ctx context.Context, acts *auditLog, o archiveHold, holds []inquiry.Hold) (*action, error) {
+func placeHold(ctx context.Context, actionLog *auditLog, o archiveHold, holds []inquiry.Hold) (*action, error) {
 	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.target, o.reason) }) {
 		return nil, nil
 	}
-	return o.newAction(compliance.ActHold, "held"), checkNamesKnown(ctx, acts.c, o.Options, []string{o.target}, "no hold was placed")
+	return o.newAction(compliance.ActHold, "held"), checkNamesKnown(ctx, actionLog.c, o.Options, []string{o.target}, "no hold was placed")
 }
 
 // releaseHold returns the action that releases the one hold that o identifies.

@@ -19,6 +19,11 @@ import (
 )
 
 // archivePrune holds the options for removing old records from an archive.
+//
+// An archive consists of journals, which are append-only log files. One journal holds the
+// messages. Three more make up the audit log, also called the logbook: read receipts, network
+// changes, and actions on the archive. A legal hold, which exempts the records of a user or
+// conversation from pruning, is stored as such an action.
 type archivePrune struct {
 	compliance.Options
 	before          time.Time // the cutoff: records of earlier messages are removed
@@ -64,7 +69,9 @@ stopped; new messages wait meanwhile.`,
 			if o.before, err = parseDay(before, time.Time{}); err != nil {
 				return err
 			}
-			if o.before.After(time.Now().AddDate(0, 0, 2)) { // tomorrow, in any time zone, means all records
+			// A user removes all records by giving tomorrow's date. Two days are allowed, so
+			// that tomorrow's date in any time zone is accepted.
+			if o.before.After(time.Now().AddDate(0, 0, 2)) {
 				return cli.UsageError("--before %s is in the future; nothing was removed", before)
 			}
 			return pruneArchive(cmd.Context(), a, o)
@@ -130,16 +137,15 @@ func pruneArchive(ctx context.Context, a *cli.App, o archivePrune) error {
 	return a.WriteErr
 }
 
-// prune removes old records from two journals (append-only log files): that of messages and
-// that of read receipts. Legal holds are recorded in a third, the journal of actions, which
-// prune keeps locked throughout. Otherwise a hold could be confirmed during the removal, too
-// late to protect its records.
+// prune removes old records from the journals of messages and of read receipts. It keeps the
+// journal of actions locked throughout. Otherwise a legal hold could be confirmed during the
+// removal, too late to protect its records.
 func (o archivePrune) prune(ctx context.Context, c *cli.Client, messages, reads *compliance.Journal) (done compliance.Pruned, err error) {
-	acts, err := openAuditLog(ctx, c, o.Options)
+	actionLog, err := openAuditLog(ctx, c, o.Options)
 	if err != nil {
 		return done, err
 	}
-	defer acts.close()
+	defer actionLog.close()
 	day := o.before.Format(time.DateOnly)
 	asked := action{kind: compliance.ActPrune, words: "asked to remove what is older than " + day}
 	if o.dryRun {
@@ -148,7 +154,7 @@ func (o archivePrune) prune(ctx context.Context, c *cli.Client, messages, reads 
 	if o.ignoreLogFaults {
 		asked.words += ", whatever is wrong with the logbook"
 	}
-	proof, err := acts.writeSigned(ctx, asked)
+	proof, err := actionLog.writeSigned(ctx, asked)
 	if err != nil {
 		return done, err
 	}
@@ -163,28 +169,30 @@ func (o archivePrune) prune(ctx context.Context, c *cli.Client, messages, reads 
 	if done, err = messages.Prune(p, sign); err != nil || o.dryRun {
 		return done, err
 	}
-	ofReads, err := reads.Prune(p, sign)
+	prunedReads, err := reads.Prune(p, sign)
 	if err != nil {
 		return done, err
 	}
-	_, err = acts.writeSigned(ctx, action{kind: compliance.ActPrune, words: fmt.Sprintf("removed %d records, %d files and %d reads older than %s; %d records are held",
-		done.Removed, done.Attachments, ofReads.Removed, day, done.Held)})
+	_, err = actionLog.writeSigned(ctx, action{kind: compliance.ActPrune, words: fmt.Sprintf("removed %d records, %d files and %d reads older than %s; %d records are held",
+		done.Removed, done.Attachments, prunedReads.Removed, day, done.Held)})
 	return done, err
 }
 
-// plan decides which records to keep, using only records that pass verification. reader is the
-// archive user, whose signature makes a hold valid.
+// plan decides which records to keep, using only records that pass verification. Its argument
+// is the archive user, whose signature makes a hold valid.
 func (o archivePrune) plan(reader compliance.Signer) (p compliance.Pruning, err error) {
-	rep, err := compliance.Verify(o.Options, nil, nil)
+	messageReport, err := compliance.Verify(o.Options, nil, nil)
 	if err != nil {
 		return p, err
 	}
-	books := rep
-	books.Findings = nil
-	if err := books.VerifyLogbook(o.Options, compliance.Acts, compliance.Network); err != nil {
+	// Verify the audit log in a copy of the report without the findings about messages, so that
+	// only faults of the audit log stop the pruning.
+	logReport := messageReport
+	logReport.Findings = nil
+	if err := logReport.VerifyLogbook(o.Options, compliance.Acts, compliance.Network); err != nil {
 		return p, err
 	}
-	if !books.Sound() && !o.ignoreLogFaults {
+	if !logReport.Sound() && !o.ignoreLogFaults {
 		return p, &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the audit log failed verification, so holds may be missing from it; nothing was removed",
 			Hint: "restore the directory logbook from a copy, or give every hold with --hold and add --despite-logbook", Next: "outrider archive verify " + cli.OneWord(o.Dir)}
 	}
@@ -195,12 +203,12 @@ func (o archivePrune) plan(reader compliance.Signer) (p compliance.Pruning, err 
 	for _, h := range holds {
 		o.hold = append(o.hold, h.Of)
 	}
-	sound := func(each func([]byte, *compliance.Record) error) error { return rep.Each(o.Options, each) }
-	cast, err := inquiry.ReadCast(o.Options, sound)
+	eachVerified := func(each func([]byte, *compliance.Record) error) error { return messageReport.Each(o.Options, each) }
+	cast, err := inquiry.ReadCast(o.Options, eachVerified)
 	if err != nil {
 		return p, err
 	}
-	p, err = cast.Retention(sound, o.before, o.hold)
+	p, err = cast.Retention(eachVerified, o.before, o.hold)
 	p.Try = o.dryRun
 	return p, err
 }
@@ -259,8 +267,8 @@ func (o archivePrune) holds() (out []string, err error) {
 }
 
 // checkNamesKnown rejects a name that neither the archive nor the node knows. Such a name is a
-// typo, and would leave the intended records unprotected. outcome is appended to the error
-// message.
+// typo, and would leave the intended records unprotected. The last argument is appended to the
+// error message.
 func checkNamesKnown(ctx context.Context, c *cli.Client, o compliance.Options, names []string, outcome string) error {
 	if len(names) == 0 {
 		return nil

@@ -76,7 +76,8 @@ func (q queryFlags) String() string {
 
 func utc(t time.Time) string { return t.UTC().Format(time.DateTime) }
 
-// checkIsArchive rejects a directory without a journal, where an empty result would be misleading.
+// checkIsArchive rejects a directory that has no journal (log file) of messages. A search there
+// would find nothing, which would be misleading.
 func checkIsArchive(o compliance.Options) error {
 	if !o.Exists() {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_folder", Message: "there is no archive in " + o.Dir, Hint: "is its disk mounted? --prefix names journal files of another name"}
@@ -106,7 +107,7 @@ func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, descripti
 }
 
 // inquiryCmd completes c as a command whose first argument is an archive directory. The command
-// calls the function run with the remaining arguments.
+// passes the remaining arguments to the callback.
 func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
 	var o compliance.Options
 	if c.Args == nil {
@@ -283,7 +284,8 @@ It takes the filters of "search". With --json the records are printed unchanged.
 	return c
 }
 
-// showAuditLog lists the matching records of the given books, which are the parts of the audit log.
+// showAuditLog lists the matching records of the given books. A book is one of the three parts
+// of the audit log, which is also called the logbook.
 func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q queryFlags, books []compliance.Book) error {
 	cast, err := beginQuery(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
 	if err != nil {

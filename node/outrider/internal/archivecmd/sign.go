@@ -17,8 +17,8 @@ import (
 const signRetryDelay = time.Minute
 
 // signIfDue has the archive user's key sign the end of each journal (log file) of the archive.
-// Signing is due once in each hour, when a journal has as many unsigned records as one
-// signature can cover, and when the archiver is exiting. A failure is reported once and
+// Signing is due in three cases: a new hour has begun, a journal has as many unsigned records
+// as one signature can cover, or the archiver is exiting. A failure is reported once and
 // retried, and does not stop archiving.
 func (r *archiver) signIfDue(ctx context.Context, exiting bool) {
 	now, signed := time.Now(), r.lastSigned

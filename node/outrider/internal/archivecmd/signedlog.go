@@ -22,8 +22,9 @@ const (
 	maxKeepDays  = 36500
 )
 
-// An archiveLog holds the two journals of the audit log (the logbook) that the archiver writes
-// besides the messages: changes in the network, and read receipts.
+// An archiveLog holds the two journals (append-only log files) that the archiver writes besides
+// the messages: changes in the network, and read receipts. Both are part of the archive's audit
+// log, which is also called the logbook.
 type archiveLog struct {
 	network, reads *compliance.Journal
 	latest         map[[2]string]*compliance.Record // the newest network event for each kind and subject
@@ -33,9 +34,9 @@ type archiveLog struct {
 // openLogbook opens the audit log and records that the archiver has started. If the node
 // provides no audit log, it warns and leaves r.log nil.
 func (r *archiver) openLogbook(ctx context.Context) error {
-	var at wire.Logbook
+	var logbook wire.Logbook
 	var f *cli.Failure
-	if _, err := r.c.Call(ctx, http.MethodGet, logbookPath, nil, &at); errors.As(err, &f) && (f.Exit == cli.ExitMissing || f.Exit == cli.ExitConflict) {
+	if _, err := r.c.Call(ctx, http.MethodGet, logbookPath, nil, &logbook); errors.As(err, &f) && (f.Exit == cli.ExitMissing || f.Exit == cli.ExitConflict) {
 		_, _ = fmt.Fprintln(r.a.Err, "outrider: the node provides no audit log, so only messages are archived; restart it if it runs an older version")
 		return nil
 	} else if err != nil {
@@ -44,8 +45,8 @@ func (r *archiver) openLogbook(ctx context.Context) error {
 	l := &archiveLog{latest: map[[2]string]*compliance.Record{}}
 	err := l.open(r.o)
 	if err == nil {
-		err = logAction(ctx, r.c, r.o, action{kind: compliance.ActStart, words: fmt.Sprintf("started the archiver at node %s in %s", at.Node, r.folder),
-			facts: map[string]string{"node": at.Node, "folder": r.folder, "records": fmt.Sprint(r.j.Head().N)}})
+		err = logAction(ctx, r.c, r.o, action{kind: compliance.ActStart, words: fmt.Sprintf("started the archiver at node %s in %s", logbook.Node, r.folder),
+			facts: map[string]string{"node": logbook.Node, "folder": r.folder, "records": fmt.Sprint(r.j.Head().N)}})
 	}
 	if errors.Is(err, compliance.ErrDamaged) {
 		return &cli.Failure{Exit: cli.ExitFault, Code: "damaged", Message: "logbook: " + err.Error(), Hint: "restore the directory logbook from a copy, or move it aside to start a new audit log"}
@@ -121,9 +122,10 @@ func (l *archiveLog) batch(ctx context.Context, c *cli.Client) (int, error) {
 	return len(got.IDs), err
 }
 
-// finish records the network's state once more, after the last message was written. The node
-// reports a proof that the archive is complete only after the messages that the proof covers
-// have been archived. finish reports whether the node has decrypted more messages meanwhile.
+// finish records the network's state once more, after the last message was written. That state
+// includes the proofs that the archive is complete, and the node reports such a proof only
+// after the messages that it covers have been archived. finish then archives any messages that
+// the node has decrypted meanwhile, and reports whether there were some.
 func (r *archiver) finish(ctx context.Context) (more bool, err error) {
 	if r.log == nil {
 		return false, nil

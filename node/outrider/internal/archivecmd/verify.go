@@ -151,7 +151,7 @@ func archiveVerify(ctx context.Context, a *cli.App, o compliance.Options) error 
 	return err
 }
 
-// showFaults prints the findings of a verification by calling printf.
+// showFaults prints the findings of a verification with the given print function.
 func showFaults(printf func(string, ...any), rep compliance.Report) {
 	for _, f := range rep.Findings {
 		printf("%s:%d: %s: %s\n", cli.Clean(f.File), f.Line, f.Code, cli.Clean(f.Text))
