@@ -34,20 +34,26 @@ func (r *record) hop(linked []identity.NodeID) identity.NodeID {
 // withoutPacketRadios returns the neighbours that something other than a packet radio reaches.
 // Gateways share no work over such a radio: it is slower than their backhauls, and takes
 // many minutes to notice that a neighbour has left.
-func (s *Service) withoutPacketRadios(linked []identity.NodeID) (overIP []identity.NodeID) {
-	channels := s.d.Agent.Channels()
-	if !slices.ContainsFunc(channels, func(c mesh.ChannelStatus) bool { return c.Packet }) {
-		return linked
-	}
-	for _, c := range channels {
-		if !c.Packet {
+func (s *Service) withoutPacketRadios(linked []identity.NodeID) []identity.NodeID {
+	var byPacket, overIP []identity.NodeID
+	for _, c := range s.d.Agent.Channels() {
+		if c.Packet {
+			byPacket = append(byPacket, c.Neighbours...)
+		} else {
 			overIP = append(overIP, c.Neighbours...)
 		}
 	}
-	for _, n := range s.d.Agent.Neighbours() {
-		overIP = append(overIP, n.Peer)
+	if len(byPacket) == 0 {
+		return linked
 	}
-	return overIP
+	for _, n := range s.d.Agent.Neighbours() {
+		if n.Class != cla.Radio { // the neighbours on all channels are listed with that class
+			overIP = append(overIP, n.Peer)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(linked), func(id identity.NodeID) bool {
+		return slices.Contains(byPacket, id) && !slices.Contains(overIP, id)
+	})
 }
 
 // withoutSilent removes from near the gateways whose hop has stopped answering. It pings no
