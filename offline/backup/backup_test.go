@@ -258,3 +258,6 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+// Programs written for earlier releases may compare Readers. This line compiles only while they can.
+var _ map[Reader]bool

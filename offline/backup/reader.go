@@ -17,12 +17,12 @@ import (
 // A Reader reads a backup sequentially. Every byte that it returns is authenticated. The backup
 // is known to be complete only once Next has returned io.EOF.
 type Reader struct {
-	info  Info
-	close func()
-	in    io.Reader // the decrypted, decompressed stream
-	left  int64     // unread bytes of the current entry
-	files int       // entries read so far
-	bytes int64     // bytes of content read so far
+	info   Info
+	source interface{ Close() } // what Close releases; may be nil
+	in     io.Reader            // the decrypted, decompressed stream
+	left   int64                // unread bytes of the current entry
+	files  int                  // entries read so far
+	bytes  int64                // bytes of content read so far
 }
 
 // Open begins to read a backup of either format. Format 2 has parity data, and damage that the
@@ -69,7 +69,7 @@ func Open(ctx context.Context, r io.Reader, password []byte) (*Reader, error) {
 		zip.Close()
 		return nil, err
 	}
-	out.close = zip.Close
+	out.source = zip
 	return out, nil
 }
 
@@ -95,8 +95,8 @@ func (r *Reader) Info() Info { return r.info }
 
 // Close releases the reader's resources. It does not close the underlying file.
 func (r *Reader) Close() {
-	if r.close != nil {
-		r.close()
+	if r.source != nil {
+		r.source.Close()
 	}
 }
 

@@ -18,7 +18,7 @@ type sequential struct {
 
 func openSequential(scan *Scanner) *Reader {
 	s := &sequential{scan: scan, end: recordHeader{Kind: kindEnd}}
-	return &Reader{info: scan.Info(), in: s, close: scan.Close}
+	return &Reader{info: scan.Info(), in: s, source: scan}
 }
 
 func (s *sequential) Read(p []byte) (int, error) {
