@@ -31,8 +31,9 @@ func Routes(f Federation) (t httpd.Table) {
 		Summary: "List federation agreements", Response: wire.Agreements{},
 		Text: "Returns in `agreements` the newest agreement with each network: `name`, `state`, `code`, `until`, `ours`, " +
 			"`theirs` and `border_here`. Each side has `network`, `name`, `groups`, `people`, `archived`, `border`, " +
-			"`addresses` and `until`. `state` is `in_force`; over: `ended`, `parted`, `they_parted`, `signer_removed`, " +
-			"`border_revoked`; or suspended: `archive_changed`, `archive_outdated`, `too_many`, `policies_lost`. The " +
+			"`addresses` and `until`. `state` is `in_force` while the agreement holds. The final states are `ended` (its " +
+			"time ran out), `parted` (this network ended it), `they_parted`, `signer_removed` and `border_revoked`. The " +
+			"states `archive_changed`, `archive_outdated`, `too_many` and `policies_lost` only suspend it. The " +
 			"federation gateway adds `contact`, `last_contact`, `sent_bytes`, `received_bytes`, `port_busy`, and `untold` " +
 			"while the other gateway has not confirmed the end of the agreement.",
 	})
@@ -45,7 +46,7 @@ func Routes(f Federation) (t httpd.Table) {
 		Summary: "Accept a federation offer", Request: wire.AgreementTerms{}, Response: wire.AgreementPaper{},
 		Text: "Takes `admin_password`, an offer or answer as `paper`, its `code`, and optionally a `name` for the other " +
 			"network. With an offer it also takes the fields of `POST /v1/federation/offer`. Returns `name`, `ours`, `theirs` " +
-			"and `code`. For an offer it adds `answers`, and the `paper` to send back. `dry_run` needs neither code nor " +
+			"and `code`. For an offer, `answers` is true and `paper` is the answer to send back. `dry_run` needs neither code nor " +
 			"password, and signs nothing.",
 	})
 	t.Handle("POST /v1/federation/part", httpd.Admins, onTerms(f.Part)).Describe(httpd.Doc{
