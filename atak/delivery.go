@@ -19,7 +19,7 @@ const (
 	sendWindow = 64              // messages in the client's queue, where an urgent one cannot overtake them
 	rescanTime = 24 * time.Hour  // between scans of the history, which also prune the cursor
 	retryTime  = 5 * time.Second // after a failed scan
-	received   = "y"             // the value of a cursor key that has no versions
+	received   = "y"             // the cursor's value for an item that the device has and that never changes
 )
 
 // A historyLister is a User that can list its whole history. Without it, devices get only unread messages.
@@ -267,7 +267,7 @@ func (d *delivery) trim() {
 // scan fills the backlog from the history.
 func (d *delivery) scan(ctx context.Context, device string) {
 	d.device = device
-	notices := slices.DeleteFunc(d.backlog, func(m Message) bool { return m.Withheld == "" }) // the history has no positions
+	notices := slices.DeleteFunc(d.backlog, func(m Message) bool { return m.Withheld == "" }) // a scan would not find the notices of withheld positions
 	d.backlog = nil
 	d.more = false
 	d.nextScan = time.Now().Add(rescanTime)

@@ -192,7 +192,7 @@ func (dir *directory) seen(p PersonID) time.Time {
 	return dir.cfg.Now()
 }
 
-// receivers returns the recipients of a map object or file. A Person without a conversation
+// receivers returns the recipients of a map object or file. The zero Person in the list
 // stands for everybody. An unaddressed alert always goes to everybody. Any other unaddressed
 // event goes to everybody if the public channel is on, and otherwise to the channels that are
 // on. An unaddressed deletion has no recipients of its own.

@@ -115,7 +115,7 @@ func (b *board) down() error {
 	return <-l.done
 }
 
-// kill simulates a crash in the middle of the given number of further store writes, or after
+// kill simulates a crash at the store's nth write from now, where n is changes, or after
 // three minutes if the store writes less. The next start uses a snapshot of the data directory
 // from the moment of the crash.
 func (b *board) kill(changes int) {

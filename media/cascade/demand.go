@@ -20,8 +20,8 @@ type Demand struct {
 // Tag returns the first 4 bytes of the topic, as an abbreviation.
 func (d Demand) Tag() uint32 { return binary.BigEndian.Uint32(d.Topic[:]) }
 
-// Demands lists the topics that this node has joined or has routes for. It adds the topics that
-// WayTo joins to find this node, or to find a neighbour whose link is not on demand. The function
+// Demands lists the topics that this node has joined or has routes for. It adds the seek topics
+// (see seekTopicOf) of this node and of each neighbour whose link is not on demand. The function
 // onDemand reports whether a link is opened on demand.
 func (b *Bus) Demands(onDemand func(cla.Info) bool) (out []Demand) {
 	b.mu.Lock()

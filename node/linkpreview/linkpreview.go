@@ -1,7 +1,7 @@
 // Package linkpreview fetches the title of a web page for a message that is being written. The
-// preview becomes lines of the message's text. So the sender sees what is sent, every release and
-// every archive shows it, and no recipient's node contacts the page. Start with [Maker.Make] or
-// [Routes].
+// preview becomes lines of the message's text. So the sender sees what is sent, recipients and
+// archives on any release can display it, and no recipient's node contacts the page. Start with
+// [Maker.Make] or [Routes].
 package linkpreview
 
 import (

@@ -15,7 +15,7 @@ var errList = fmt.Errorf("coresync: a list does not parse: %w", ErrMalformed)
 
 func (p Parcel) item() Item { return Item{Bundle: p.Bundle, Purge: p.Purge} }
 
-// subject is the first subject of a bundle, or that of a purge record.
+// subject returns the NATS subject of an item. A bundle that is uploaded again may get a spare one instead.
 func (it Item) subject() string {
 	if it.Purge != nil {
 		return purgeSubject(*it.Purge)
@@ -118,7 +118,7 @@ func readShortNames(data []byte) (names []Name, err error) {
 	return names, nil
 }
 
-// A mark is a place in BOX. It has a time as well as a sequence number, because servers
+// A mark is a position in the stream BOX. It has a time as well as a sequence number, because servers
 // that were restored from a backup use numbers again.
 type mark struct {
 	seq    uint64
@@ -133,7 +133,7 @@ func (m mark) pack() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, m.seq), uint64(m.stored))
 }
 
-// readMark takes anything but a mark for the start of the stream.
+// readMark decodes a mark. Bytes of the wrong length give the start of the stream.
 func readMark(raw []byte) mark {
 	if len(raw) != markBytes {
 		return mark{}

@@ -42,7 +42,7 @@ func fingerprint(n int) string {
 // SetUser changes what is known of a person.
 func (s *Server) SetUser(id string, change func(*User)) { s.user().EditPerson(s.id(id), change) }
 
-// AddGroup makes a conversation with several people and returns what one writes to.
+// AddGroup makes a conversation with several people and returns its ID.
 func (s *Server) AddGroup(name string) (in string) {
 	id := s.id(NewID())
 	r := chat.Room{
@@ -63,7 +63,7 @@ func (s *Server) Receive(from Person, text string, change func(*Message)) *Messa
 	return s.put(from, false, text, change, chat.UpdateMessage)
 }
 
-// Sent puts a message that the account sent earlier.
+// Sent adds a message to the history, as one that the account sent earlier.
 func (s *Server) Sent(to Person, text string, change func(*Message)) *Message {
 	return s.put(to, true, text, change, chat.UpdateMessage)
 }
@@ -124,7 +124,7 @@ func (s *Server) SetContent(id string, data []byte) { s.user().SetContent(s.id(i
 // Content returns the bytes of a file that was sent.
 func (s *Server) Content(id string) []byte { return s.user().Content(s.id(id)) }
 
-// SetWhy explains a message, also in sentences that this version does not have.
+// SetWhy replaces the explanation of a message's state. It may use codes that the node does not know.
 func (s *Server) SetWhy(id string, why Why) {
 	editAnswer(&s.faults, "/v1/messages/"+id+"/why", func(w *Why) {
 		m := w.Message
@@ -133,7 +133,7 @@ func (s *Server) SetWhy(id string, why Why) {
 	})
 }
 
-// Archive says who archives, by name; nobody without any.
+// Archive sets the names of the archive users. Without names, nothing is archived.
 func (s *Server) Archive(names ...string) {
 	var all []chat.Archived
 	for _, name := range names {
@@ -142,7 +142,7 @@ func (s *Server) Archive(names ...string) {
 	s.editUser(chat.UpdateArchive, func(u *apitest.UserState) { u.Archived = all })
 }
 
-// HoldBack says that a message of a person is held back for its key.
+// HoldBack reports one message of a person as held back, because the person signed it with an old key.
 func (s *Server) HoldBack(from Person) {
 	s.editUser(chat.UpdateArchive, func(u *apitest.UserState) {
 		u.Refused = []chat.Refused{{Code: "old_key", Count: 1, From: []chat.Person{s.person(from)}}}

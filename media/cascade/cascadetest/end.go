@@ -168,12 +168,12 @@ func (e *end) next() (p packet, wait time.Duration) {
 
 func (e *end) receive(p packet) {
 	e.mu.Lock()
-	byLane := e.onDatagram
+	onDatagram := e.onDatagram
 	e.mu.Unlock()
 	if !p.byLane {
 		e.onFrame(p.data)
-	} else if byLane != nil {
-		byLane(p.data)
+	} else if onDatagram != nil {
+		onDatagram(p.data)
 	}
 }
 

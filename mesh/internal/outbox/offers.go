@@ -30,8 +30,8 @@ func (ob *Outbox) OfferLater(l *link.Link, slot uint32) {
 	}
 	wait := l.Timing.Credit
 	if l.Worth == routing.Useless && e.Served() < bundle.Immediate && l.Timing.OfferDelay > 0 {
-		// An offer is smaller than a bundle and would overtake the tree. One end goes
-		// first, which spares the other its offer.
+		// The bundle is being pushed along the broadcast tree, and the smaller offer would arrive
+		// before it. One end of the link offers first, which spares the other its offer.
 		wait = l.Timing.OfferDelay
 		if l.IsDecoder() {
 			wait += wait / 2
@@ -92,7 +92,7 @@ type ScanKind uint8
 const (
 	ScanList       ScanKind = iota // all of a scope
 	ScanCursor                     // what arrived since the last contact
-	ScanSpray                      // sprayed bundles, for which there are replicas
+	ScanSpray                      // sprayed bundles, of which the peer may get a replica
 	ScanRecipients                 // sprayed bundles whose tag the peer serves
 )
 
@@ -129,8 +129,8 @@ func (ob *Outbox) CurrentScan(l *link.Link) *Scan {
 // FinishScan removes the first scan.
 func (ob *Outbox) FinishScan(l *link.Link) { ob.on(l).scans = ob.on(l).scans[1:] }
 
-// SkipSprayed records that a sprayed bundle did not get through. It is in no set, so
-// reconciliation would not notice.
+// SkipSprayed records that a sprayed bundle did not get through. Sprayed bundles are not
+// reconciled, so nothing else would notice that the peer lacks it.
 func (ob *Outbox) SkipSprayed(l *link.Link) { ob.on(l).respray = true }
 
 // HasSkipped reports whether sprayed bundles must be offered again.

@@ -46,14 +46,14 @@ type Opening struct {
 	seen     map[identity.UserID]int64 // the recLastSeen records that this batch writes
 
 	// endedKeySender is the sender of the current bundle, if that sender's key is revoked or
-	// expired and the bundle is one that the user would miss.
+	// expired and the user is to be told that the bundle is held back.
 	endedKeySender identity.UserID
 	keyless        identity.DeviceID // the device whose unknown key the current bundle waits for
 	preview        rooms.Preview     // set if the current bundle is a room update that is held back
 	unverified     bool              // the current bundle is opened only at the user's request
-	// unopened is the number of an archive user's records of bundles that cannot be opened for
-	// lack of a valid sender key. oldKeys.noteUnopened counts them on first need, and adds none
-	// beyond maxUnopened.
+	// unopened is the number of recUnopened records, which an archive user keeps for bundles that
+	// lack a valid sender key. oldKeys.noteUnopened counts the records when it first needs the
+	// number, and adds no record beyond maxUnopened.
 	unopened    int
 	heldChanged bool // this batch has changed the set of held-back bundles
 }
