@@ -12,11 +12,8 @@ import (
 
 // findSources asks every neighbour which leaves it has of a wanted file.
 func (fs *Table) findSources(st *file) {
-	if !fs.wanted(st) {
-		return
-	}
 	for l := range fs.links.Ready() {
-		if st.have != nil {
+		if st.have != nil && fs.wantedOver(l, st) {
 			fs.subscribe(l, st)
 		}
 	}

@@ -55,7 +55,7 @@ func (fs *Table) pullNext(l *link.Link) bool {
 		if runs, leaves := fs.pullsBefore(l, st); l.Info.Class == cla.LAN && runs >= most/2 || l.Info.Class != cla.LAN && leaves > l.Prefetch() {
 			return false
 		}
-		if !fs.wanted(st) {
+		if !fs.wantedOver(l, st) {
 			continue
 		}
 		p := fs.nextRun(l, st)
@@ -69,6 +69,8 @@ func (fs *Table) pullNext(l *link.Link) bool {
 			fs.reviewSpace(st)
 			continue
 		}
+		st.spare = st.spare || !fs.wanted(st)
+		st.adopted = st.adopted || l.Info.Addr == StickAddr || fs.links.IsCore(l.Peer.Index)
 		fs.beginPull(l, st, p)
 		return true
 	}

@@ -38,10 +38,11 @@ func (fs *Table) FetchAll() {
 }
 
 // Carry downloads the file in a slot at a neighbour's invitation. It returns false if the
-// file is not open or does not fit the quota.
+// file is cancelled or does not fit the quota. A file that the store has not opened yet, for
+// instance because the disk is full, is downloaded once it has.
 func (fs *Table) Carry(l *link.Link, slot uint32) bool {
 	st := fs.byRoot[fs.bySlot[slot]]
-	if st == nil || st.have == nil {
+	if st == nil || st.dropped {
 		return false
 	}
 	if !fs.makeRoom(st, int64(min(st.claimed(slot), 1<<40))-st.bytes) {

@@ -59,6 +59,8 @@ type Observer interface {
 	FileFetched(l *link.Link, slot uint32)
 	// FileComplete reports that all leaves of the bundle in a slot are on disk.
 	FileComplete(slot uint32)
+	// FileAdopted reports, before FileComplete, that the file came from a USB drive or the core.
+	FileAdopted(slot uint32)
 	// FileRescheduled reports that another transfer schedule applies to the bundle in a slot.
 	FileRescheduled(slot uint32, restricted bool)
 	// ScheduleApplied reports that transfers were stopped or resumed accordingly.
@@ -107,6 +109,7 @@ type file struct {
 	refused     bool      // the store had no space for it
 	dropped     bool      // cancelled: nothing of it is kept
 	spare       bool      // fetched without an invitation, so it gives way to other files
+	adopted     bool      // fetched from a USB drive or the core, which give no replicas
 }
 
 func (st *file) rank() swarm.Rank {

@@ -69,7 +69,7 @@ func (fs *Table) LinkUp(l *link.Link) {
 func (fs *Table) LinkReady(l *link.Link) {
 	var f frame.BlobAsk
 	for _, st := range fs.order {
-		if st.have == nil || st.have.Full() || !fs.wanted(st) {
+		if st.have == nil || st.have.Full() || !fs.wantedOver(l, st) {
 			continue
 		}
 		f.Roots = append(f.Roots, st.desc.Root)

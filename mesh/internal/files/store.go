@@ -74,6 +74,9 @@ func (fs *Table) finish(st *file, obs Observer) {
 	}
 	st.inviters = nil
 	for _, slot := range st.refs {
+		if st.adopted {
+			obs.FileAdopted(slot)
+		}
 		obs.FileComplete(slot)
 	}
 }

@@ -221,6 +221,16 @@ func (rt *Router) FileFetched(l *link.Link, slot uint32) {
 	l.Send(frame.Carry{ID: rt.idx.Entry(slot).ID, Word: frame.CarryHere})
 }
 
+// FileAdopted gives this node a replica of a file from a USB drive or the core, so that it looks
+// for the recipient. It has none if the file's bundle had come another way.
+func (rt *Router) FileAdopted(slot uint32) {
+	e := rt.idx.Entry(slot)
+	if e.Budget == 0 && rt.isRouted(e) && !rt.tags.Watched(e.Tag) {
+		e.Budget = 1
+		rt.idx.Commit(func(error) {}, step.SetMeta{ID: e.ID, Meta: rt.idx.Meta(slot)})
+	}
+}
+
 // FileComplete starts routing a file that can now be passed on.
 func (rt *Router) FileComplete(slot uint32) {
 	e := rt.idx.Entry(slot)
