@@ -60,12 +60,17 @@ func (c *session) tryWatch(ctx context.Context, registered *coresync.Mailboxes) 
 
 // mailboxes returns the mailboxes that this node should read now: its share of the tags of its
 // unit (the nodes that it serves as a gateway), and the purge records of the tags to which it
-// has uploaded.
+// has uploaded. If a gateway with which it shares the work may have left unnoticed, it reads the
+// urgent items of the other tags too.
 func (c *session) mailboxes() coresync.Mailboxes {
 	plan := c.u.node.Unit.Plan()
-	ours, _ := plan.Mailboxes(c.u.node.Agent.Served())
+	ours, theirs := plan.Mailboxes(c.u.node.Agent.Served())
 	purges := slices.DeleteFunc(c.store.purgeTags(coresync.MaxTags), func(t identity.Tag) bool { return !plan.Handles(t) })
-	return coresync.Mailboxes{Tags: ours, Purges: purges}
+	m := coresync.Mailboxes{Tags: ours, Purges: purges}
+	if plan.Unwatched() {
+		m.Urgent = theirs
+	}
+	return m
 }
 
 // lastMailboxes returns the result of mailboxes at the last call of watch.

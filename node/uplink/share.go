@@ -22,7 +22,7 @@ const (
 	shareTick   = 250 * time.Millisecond
 	maxDeferred = 65_536 // more are uploaded without asking
 	checkBatch  = 256
-	checkUrgent = 5 * time.Second  // until the first check for FLASH and for this node's own bundles
+	checkUrgent = 5 * time.Second  // until the first check for FLASH, keys and this node's own bundles
 	checkFirst  = 30 * time.Second // for all else; then twice as long each time
 	// Another gateway gets leastPatience for an item, and mostPatience while it uploads others.
 	leastPatience = time.Minute
@@ -54,6 +54,7 @@ type deferred struct {
 	purge      *bundle.PurgeRecord // a bundle is loaded from the node's store when needed
 	precedence bundle.Precedence
 	urgent     bool // as in coresync.Item
+	hurried    bool // a FLASH, or keys that one may need
 	began, due time.Time
 	ours       bool
 	going      bool
@@ -94,6 +95,7 @@ func (s *share) defers(it coresync.Item) bool {
 		h, news = it.Bundle.Header, time.Duration(it.Bundle.Hop.Age)*time.Second+checkUrgent < min(newsAge, now.Sub(since))
 	}
 	d.name.Tag = h.Tag
+	d.hurried = d.purge == nil && (d.precedence == bundle.Flash || h.Kind == bundle.KindEpoch)
 	live := h.Flags&bundle.FlagLive != 0
 	switch d.ours = p.Handles(h.Tag); {
 	case d.ours && news, d.ours && live && d.purge != nil:
@@ -103,7 +105,7 @@ func (s *share) defers(it coresync.Item) bool {
 		return true // the position expires by itself
 	case live && d.precedence < bundle.Immediate:
 		d.due = now.Add(4 * checkFirst) // the next position is likely to come first
-	case d.purge == nil && (d.precedence == bundle.Flash || s.own(d.name.ID)):
+	case d.hurried, d.purge == nil && s.own(d.name.ID):
 		d.due = now.Add(checkUrgent)
 	default:
 		d.due = now.Add(checkFirst)
@@ -229,7 +231,7 @@ func (s *share) judge(batch []*deferred, there []bool) (upload []*deferred) {
 		switch {
 		case there[i]:
 			delete(s.items, d.key())
-		case p.Handles(d.name.Tag), d.precedence == bundle.Flash && d.purge == nil, stalled:
+		case p.Handles(d.name.Tag), d.hurried, stalled:
 			d.going, upload = true, append(upload, d)
 		default:
 			d.ours, d.due = false, d.began.Add(min(max(2*waited, leastPatience), mostPatience))

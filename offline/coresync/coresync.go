@@ -250,6 +250,10 @@ type Mailboxes struct {
 	Tags   []identity.Tag // mailboxes of which it wants bundles and purge records
 	Purges []identity.Tag // mailboxes to which it has uploaded, of which it wants only purge records
 	Again  bool           // the connection is new: redeliver unacknowledged items now
+
+	// Urgent are mailboxes of which it wants only FLASH, IMMEDIATE and the keys for them. Only a
+	// Feed reads these, and only from a core of protocol version 3.
+	Urgent []identity.Tag
 }
 
 // A Name identifies a parcel at the core. List returns it, and Fetch takes it.

@@ -259,6 +259,11 @@ func interests(m Mailboxes) map[identity.Tag]interest {
 			want[tag] = followPurges
 		}
 	}
+	for _, tag := range m.Urgent {
+		if want[tag] == followNone && len(want) < maxFollowed {
+			want[tag] = followUrgent
+		}
+	}
 	return want
 }
 
@@ -268,7 +273,11 @@ func (f *Feed) follow(ctx context.Context, s *session) error {
 	if f.handle == nil {
 		f.told, f.reached = map[identity.Tag]interest{}, nil
 	}
-	want := interests(f.reader.Mailboxes())
+	boxes := f.reader.Mailboxes()
+	if !s.urgent.Load() {
+		boxes.Urgent = nil
+	}
+	want := interests(boxes)
 	left, resumed, fresh, from := f.changes(want)
 	if len(fresh) > 0 && len(left)+len(fresh) <= MaxTags { // saves a round trip
 		left = append(left, fresh...)
@@ -318,13 +327,14 @@ func (f *Feed) changes(want map[identity.Tag]interest) (left, resumed, fresh []i
 }
 
 func (f *Feed) change(ctx context.Context, s *session, tags []identity.Tag, want map[identity.Tag]interest, from []byte) error {
-	var lists [followUnknown][]byte
+	var lists [followUrgent + 1][]byte
 	for _, tag := range tags {
 		lists[want[tag]] = append(lists[want[tag]], tag[:]...)
 		f.told[tag] = followUnknown // until the answer has come
 	}
 	f.turn, f.reached = f.turn+1, nil
 	q := question{Ask: askFollow, Feed: f.handle, Turn: f.turn, Mark: from, Tags: lists[followAll], Purges: lists[followPurges], Left: lists[followNone]}
+	q.Urgent = lists[followUrgent]
 	if f.handle == nil {
 		q.Origin = f.edge.origin[:]
 	}

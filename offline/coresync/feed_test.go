@@ -162,6 +162,28 @@ func TestCoreFeedResumesWithoutEcho(t *testing.T) {
 	}
 }
 
+func TestCoreFeedOfUrgentItemsOnly(t *testing.T) {
+	a, b, ours, theirs := edge(t, "urgent-a"), edge(t, "urgent-b"), newTag(), newTag()
+	file, c := filepath.Join(t.TempDir(), "checkpoint"), newCollector(ours)
+	c.boxes.Urgent = []identity.Tag{theirs}
+	routine := backlog(t, a, theirs, 3)
+	waiting := withPrecedence(t, theirs, bundle.Immediate)
+	putIndexed(t, a, waiting)
+	_, stop := feeding(t, b, file, c)
+	c.await(t, waiting)
+	routine = append(routine, backlog(t, a, theirs, 3)...)
+	flash := withPrecedence(t, theirs, bundle.Flash)
+	putIndexed(t, a, flash)
+	if got := c.await(t, append(backlog(t, a, ours, 1), flash)...); len(got) != 3 {
+		t.Errorf("%d items came, want two urgent ones and one of the node's own mailbox", len(got))
+	}
+	stop()
+
+	c = newCollector(ours, theirs) // the node takes the mailbox over
+	feeding(t, b, file, c)
+	c.await(t, routine...)
+}
+
 func TestCoreMeteredLink(t *testing.T) {
 	const budget = 100_000
 	conf, link := behind(t, settings(t, "metered-b"))

@@ -24,6 +24,7 @@ const (
 	followPurges
 	followAll
 	followUnknown // at a node: the request must be sent again
+	followUrgent  // it comes last, because checkpoints store these numbers
 )
 
 // A feedState is what the mailbox service still has to deliver to one node. The index's
@@ -44,7 +45,8 @@ type feedState struct {
 }
 
 func (f *feedState) follows(e *indexed) bool {
-	return !e.hidden && (f.boxes[e.tag] == followAll || e.purge && f.boxes[e.tag] == followPurges)
+	want := f.boxes[e.tag]
+	return !e.hidden && (want == followAll || want == followPurges && e.purge || want == followUrgent && e.class <= classImmediate)
 }
 
 func (f *feedState) arrived(e *indexed, origin string) {
@@ -52,7 +54,8 @@ func (f *feedState) arrived(e *indexed, origin string) {
 		return
 	}
 	queue := &f.toOffer[e.class]
-	if f.unasked && e.class.passes(f.minimum) && len(*queue) == 0 && (len(f.offered) == 0 || e.class == classFlash) {
+	alone := f.unasked && f.boxes[e.tag] != followUrgent // another gateway follows all of such a mailbox
+	if alone && e.class.passes(f.minimum) && len(*queue) == 0 && (len(f.offered) == 0 || e.class == classFlash) {
 		queue = &f.toSend[e.class]
 	}
 	if len(*queue) == cap(*queue) { // the queue of an absent node must not collect dead entries
@@ -133,7 +136,7 @@ func (x *index) feed(node string, q question) *feedState {
 
 // follow changes a feed's mailboxes, and queues what they hold after the request's mark.
 func (x *index) follow(node string, q question) (verdict uint8) {
-	change := interests(Mailboxes{Tags: unpackTags(q.Tags), Purges: unpackTags(q.Purges)})
+	change := interests(Mailboxes{Tags: unpackTags(q.Tags), Purges: unpackTags(q.Purges), Urgent: unpackTags(q.Urgent)})
 	for _, tag := range unpackTags(q.Left) {
 		change[tag] = followNone
 	}

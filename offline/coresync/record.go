@@ -102,12 +102,14 @@ const (
 // Limits of protocol version 2.
 const (
 	feedVersion = 2
-	handleBytes = 8         // of a feed's handle
-	originBytes = 8         // of question.Origin
-	maxFollowed = 1 << 16   // mailboxes of a feed
-	maxListed   = 1024      // items or short names in a list
-	maxPoll     = 256 << 10 // most bytes that one poll may request
-	maxPollWait = 2 * time.Minute
+	// urgentVersion adds mailboxes of which a feed delivers only the urgent items.
+	urgentVersion = 3
+	handleBytes   = 8         // of a feed's handle
+	originBytes   = 8         // of question.Origin
+	maxFollowed   = 1 << 16   // mailboxes of a feed
+	maxListed     = 1024      // items or short names in a list
+	maxPoll       = 256 << 10 // most bytes that one poll may request
+	maxPollWait   = 2 * time.Minute
 )
 
 // A question is a node's request to the mailbox service. Ask is its type, and decides which
@@ -141,6 +143,8 @@ type question struct {
 	Shared  bool   `cbor:"23,keyasint,omitempty"` // items may also reach the node by another path, so offer them before sending
 	Minimum uint8  `cbor:"24,keyasint,omitempty"` // lowest precedence to deliver
 	Mark    []byte `cbor:"25,keyasint,omitempty"` // stream position up to which the node has these mailboxes
+
+	Urgent []byte `cbor:"26,keyasint,omitempty"` // version 3: mailboxes of which the node wants only urgent items
 }
 
 // needsFeeds reports whether the request needs protocol version 2.
@@ -224,7 +228,7 @@ func parseQuestion(data []byte) (q question, err error) {
 	case askChunk:
 		ok = len(q.Root) == blob.HashSize && validNode(q.Node) && q.Index < maxChunks
 	case askFollow:
-		ok = tags(MaxTags, q.Tags, q.Purges, q.Left) && (len(q.Feed) == handleBytes || len(q.Feed) == 0 && len(q.Origin) > 0)
+		ok = tags(MaxTags, q.Tags, q.Purges, q.Urgent, q.Left) && (len(q.Feed) == handleBytes || len(q.Feed) == 0 && len(q.Origin) > 0)
 	case askPoll:
 		ok = len(q.Feed) == handleBytes && q.Size <= maxPoll && bundle.Precedence(q.Minimum) <= bundle.Flash
 	case askStore, askPresent:

@@ -316,7 +316,7 @@ func (d *MailboxService) dispatch(ctx context.Context, node string, q question) 
 	switch q.Ask {
 	case askHello:
 		now, err := d.coreTime(ctx)
-		return answer{Core: d.core[:], Now: now.UnixNano(), Data: []byte{feedVersion}}, err
+		return answer{Core: d.core[:], Now: now.UnixNano(), Data: []byte{urgentVersion}}, err
 	case askFollow, askPoll:
 		return d.feed(ctx, node, q)
 	case askStore:

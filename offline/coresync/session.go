@@ -52,6 +52,7 @@ type session struct {
 	acked      atomic.Uint64 // publishes answered
 	oldService atomic.Bool   // the mailbox service does not know the questions beyond askBox
 	feeds      atomic.Bool   // the mailbox service speaks protocol version 2, which has feeds (subscriptions to mailboxes)
+	urgent     atomic.Bool   // it speaks version 3
 
 	failure atomic.Pointer[serviceFailure] // nil while the mailbox service works
 	batches batcher                        // collects uploads into batches
@@ -354,6 +355,7 @@ func (s *session) hello() error {
 	s.helloAt = time.Now()
 	s.helloCoreTime = a.Now
 	s.feeds.Store(len(a.Data) > 0 && a.Data[0] >= feedVersion)
+	s.urgent.Store(len(a.Data) > 0 && a.Data[0] >= urgentVersion)
 	return nil
 }
 

@@ -281,7 +281,7 @@ func (s *Service) inTouch(gateways []*record, linked []identity.NodeID, now time
 func (s *Service) replan(workers []name, secrets []identity.NetworkSecret, others, notesChanged, servingChanged bool) {
 	old, now := s.Plan(), time.Now()
 	p := &Plan{
-		Gateways: describe(s.serving, workers, now, s.d.Now()), others: others, since: old.since,
+		Gateways: describe(s.serving, workers, now, s.d.Now()), others: others, since: old.since, unwatched: s.unwatched(workers),
 		self: nameOf(s.self), workers: workers, subscribed: old.subscribed,
 	}
 	for _, secret := range secrets {

@@ -56,6 +56,20 @@ func (s *Service) withoutPacketRadios(linked []identity.NodeID) []identity.NodeI
 	})
 }
 
+// unwatched reports whether one of the other workers has no link of its own that withoutSilent pings.
+func (s *Service) unwatched(workers []name) bool {
+	if !slices.ContainsFunc(workers, func(n name) bool { return n != nameOf(s.self) }) {
+		return false
+	}
+	watched := []name{nameOf(s.self)}
+	for _, n := range s.d.Agent.Neighbours() {
+		if n.Class != cla.Radio {
+			watched = append(watched, nameOf(n.Peer))
+		}
+	}
+	return slices.ContainsFunc(workers, func(n name) bool { return !slices.Contains(watched, n) })
+}
+
 // withoutSilent removes from near the gateways whose hop has stopped answering. It pings no
 // radio, where that would cost too much airtime.
 func (s *Service) withoutSilent(near []*record, linked []identity.NodeID, now time.Time) []*record {

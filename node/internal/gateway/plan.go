@@ -27,6 +27,7 @@ type Plan struct {
 	Gateways []Gateway // the most useful first
 
 	others     bool
+	unwatched  bool
 	since      time.Time
 	self       name
 	workers    []name // the gateways that share the tags
@@ -37,6 +38,10 @@ type Plan struct {
 // Shared returns when this gateway's share last changed, and whether another gateway is known,
 // near or not. If so, what comes over the mesh may be at the core already.
 func (p *Plan) Shared() (since time.Time, others bool) { return p.since, p.others }
+
+// Unwatched reports whether the work is shared with a gateway that is reached through other nodes
+// or over a radio. It takes minutes to notice that such a gateway has left.
+func (p *Plan) Unwatched() bool { return p.unwatched }
 
 // Local reports whether bundles with a tag stay away from the core.
 func (p *Plan) Local(t identity.Tag) bool { return slices.Contains(p.local, t) }
