@@ -18,6 +18,8 @@ const (
 	firstRepeat = time.Hour      // until a report is repeated; each pause is twice the last
 	maxOffers   = 3              // of one file for a repair
 	offerLife   = 24 * time.Hour // of the bundle that offers it
+
+	maxEarlyReports = 64
 )
 
 // differs reports whether a change of a wait is worth a report.
@@ -26,7 +28,7 @@ func differs(a, b content.Wait) bool {
 }
 
 // report tells the other end what holds a file here, if that has changed. While the wait
-// lasts the report is repeated, because one that overtakes its file's message is dropped.
+// lasts the report is repeated, because one that overtakes its file's message is kept only in memory.
 func (fw *FileWaits) report(ctx context.Context, r *history.Record, wait content.Wait, rv *review) error {
 	told := r.File.Told
 	if differs(told.Wait, wait) {
@@ -58,7 +60,7 @@ func (fw *FileWaits) mayReport(r *history.Record) bool {
 		return true
 	}
 	info, _ := fw.epochs.Ring.Info(r.Sealed.Epoch)
-	return !info.Large && !r.Unverified && !fw.marks.Hides(r.To()) && fw.rules.Withheld(r) == ""
+	return (!info.Large || epochs.Few(len(info.Members))) && !r.Unverified && !fw.marks.Hides(r.To()) && fw.rules.Withheld(r) == ""
 }
 
 // send submits a report, in the epoch of the file's message if that is still in use.
@@ -88,11 +90,31 @@ func (fw *FileWaits) take(o *Opening, m *envelope.Opened) {
 		r, err := fw.hist.Known(report.Device, report.Sent)
 		if err == nil && r != nil {
 			err = fw.hear(ctx, r, heard)
+		} else if err == nil && report.Device == m.Device {
+			fw.early = append(fw.early[max(0, len(fw.early)+1-maxEarlyReports):], earlyReport{int64(report.Sent), heard})
 		}
 		if err != nil && !history.Quiet(err) {
 			fw.Cfg.Log.Warn("chat: cannot record why a file waits", "err", err) // the report is repeated
 		}
 	})
+}
+
+// An earlyReport is a sender's report that has overtaken the message of its file.
+type earlyReport struct {
+	sentMS int64 // of that message
+	history.HeardWait
+}
+
+// hearEarly applies the reports that arrived before a file's message.
+func (fw *FileWaits) hearEarly(ctx context.Context, r *history.Record) (err error) {
+	fw.early = slices.DeleteFunc(fw.early, func(e earlyReport) bool {
+		if e.Device != r.From || e.sentMS != r.SentMS {
+			return false
+		}
+		err = errors.Join(err, fw.hear(ctx, r, e.HeardWait))
+		return true
+	})
+	return err
 }
 
 // heeds reports whether a report comes from the other end of a file's transfer, and could be true.

@@ -36,6 +36,7 @@ type FileWaits struct {
 	undelivered *undelivered
 	files       *Files
 	outbox      *outbox
+	early       []earlyReport // the oldest first
 
 	mu        sync.Mutex
 	shortages map[chat.MessageID]chat.RemoteShortage
@@ -202,6 +203,9 @@ func (fw *FileWaits) review(ctx context.Context, id chat.MessageID, rv *review) 
 	r, err := fw.hist.Get(id)
 	if err != nil || r.File == nil || r.Type != chat.TypeFile || r.Arch != nil || fw.Elapsed() >= r.Ends {
 		return false, nil
+	}
+	if err := fw.hearEarly(ctx, r); err != nil {
+		return true, err
 	}
 	o := fw.obstacle(r)
 	if !r.WrittenHere() {

@@ -171,6 +171,28 @@ func TestFileThatItsSenderHasLostFailsAtBothEnds(t *testing.T) {
 	})
 }
 
+func TestAReportMayOvertakeItsFile(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		_, _, _, relay := p.stuckFile(t) // the two have keys from here on
+		var submitted []bundle.Bundle
+		p.a.change(func() { p.a.submitted = &submitted })
+		sent := sendFile(t, p.da, p.bob, "order", noise(1<<20)).ID
+		p.a.loseLeaf(p.root(t, p.da, sent), 20)
+		p.rest(time.Minute)
+		p.b.change(func() { p.b.accept(submitted[len(submitted)-1], 0, true) })
+		p.rest(time.Minute)
+		if got := len(p.db.with(p.alice)); got != 1 {
+			t.Fatalf("%d messages before the second file's, want 1", got)
+		}
+		p.viaRelay(relay)
+		for _, m := range p.db.with(p.alice) {
+			if (m.File.Name == "order") != (m.Reason.Code == "file_lost") {
+				t.Errorf("%s has the reason %q", m.File.Name, m.Reason.Code)
+			}
+		}
+	})
+}
+
 func TestDeliveredFileIsRepairedThreeTimes(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		data := noise(100_000)
