@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -277,6 +278,7 @@ func (m *model) converge() bool {
 	for _, line := range open {
 		m.fail("%s", line)
 	}
+	m.tellStates(strings.Join(open, " "))
 	return false
 }
 
