@@ -64,7 +64,8 @@ func (t *handlerSwitch) acquire(ctx context.Context) (*activeHandler, error) {
 func (t *handlerSwitch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	active, err := t.acquire(r.Context())
 	if err != nil {
-		return // the client has disconnected
+		// The client has disconnected, or the node is stopping. A plain return would answer 200.
+		panic(http.ErrAbortHandler)
 	}
 	defer active.inFlight.Done()
 	ctx, cancel := context.WithCancel(r.Context())

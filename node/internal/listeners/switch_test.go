@@ -66,8 +66,7 @@ func TestHandlerSwitchChanges(t *testing.T) {
 	gate.serve(ctx, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "served") }))
 }
 
-// A turn ends when its requests have; one that lasts hears of the end. Who
-// waits between turns and goes away is forgotten.
+// A turn ends when its requests have; one that lasts hears of the end.
 func TestHandlerSwitchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := newHandlerSwitch()
@@ -88,8 +87,20 @@ func TestHandlerSwitchEnds(t *testing.T) {
 		if err := <-stream; err != context.Canceled {
 			t.Errorf("a stream ended with %v", err)
 		}
-		gone, leave := context.WithCancel(t.Context())
-		go leave()
-		gate.ServeHTTP(nil, httptest.NewRequest("GET", "/", nil).WithContext(gone))
 	})
+}
+
+func TestARequestThatNoHandlerGetsHasNoAnswer(t *testing.T) {
+	gate := newHandlerSwitch()
+	stopping, stop := context.WithCancel(t.Context())
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		go stop()
+		gate.ServeHTTP(w, r.WithContext(stopping))
+	}))
+	defer server.Close()
+	resp, err := server.Client().Post(server.URL, "text/plain", nil)
+	if err == nil {
+		resp.Body.Close()
+		t.Errorf("answered %s", resp.Status)
+	}
 }
