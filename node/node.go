@@ -31,6 +31,7 @@ import (
 	"outrider/node/home"
 	"outrider/node/internal/listeners"
 	"outrider/node/internal/monitor"
+	"outrider/node/internal/packetradio"
 	"outrider/node/internal/silence"
 	"outrider/node/internal/trust"
 	"outrider/node/reach"
@@ -127,6 +128,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 		return config.PortHint(errors.Join(err, open.Close()))
 	}
 	n.near.SetKeys(trust.GossipKeys(m, n.clock.Now()).All)
+	n.near.KeepRatesIn(n.home.Place(packetradio.Dir, "interfaces"))
 	measure := reach.Measure(n.cfg, n.home.ID(), n.near, n.around.Interfaces, n.log)
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)

@@ -40,6 +40,7 @@ type Near struct {
 	news   chan struct{}          // holds at most one signal; see News
 	radios *radio.Radios          // set by Measure
 	silent func(link string) bool // reports whether an interface is under radio silence
+	rates  string                 // the file that keeps the rates of thin interfaces; may be empty
 	cloned atomic.Bool            // another machine has announced this node's ID
 
 	// The gossip keys have their own lock to avoid a deadlock. They are read while a network

@@ -33,9 +33,14 @@ func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func(
 	}
 	near.radios = radio.Open(radio.Config{
 		Self: radio.Short(self), MeshPort: port, Always: c.Mesh.Broadcast == config.BroadcastOn, Interfaces: interfaces, Keys: near.allKeys, Silent: near.silent, Log: log,
+		File: near.rates,
 	})
 	return near.radios.Run
 }
+
+// KeepRatesIn names the file in which thin interfaces are remembered across restarts. It comes
+// before Measure.
+func (n *Near) KeepRatesIn(file string) { n.rates = file }
 
 // Path tells the links what was measured about the way to a host.
 func (n *Near) Path(ip netip.Addr) p2p.Path {
@@ -118,12 +123,15 @@ type Interface struct {
 	Unicast []netip.Addr
 	// Blocks are the broadcast methods that have stopped passing to or from other nodes.
 	Blocks []radio.Block
+	// Unmeasured says that neighbours are heard but cannot be measured, so the interface is
+	// presumed to be thin. Jammed says that it has become so slow that its queues have to drain.
+	Unmeasured, Jammed bool
 }
 
 // Interfaces lists the interfaces that are measured.
 func (r *Reach) Interfaces() (out []Interface) {
 	for _, s := range r.d.Near.radios.Status() {
-		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast, s.Blocks})
+		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast, s.Blocks, s.Unmeasured, s.Jammed})
 	}
 	return out
 }

@@ -20,6 +20,8 @@ type air struct {
 	rate, groupRate uint64 // groupRate: of multicast and broadcast, if it differs
 	loss            float64
 	delay, jitter   time.Duration
+	keying          time.Duration // added to the airtime of each datagram
+	arp             bool          // unicast needs address resolution
 	stall           time.Duration // a fifth of the datagrams are up to so much later, as on a busy machine
 	drops           func(from, to int, dst netip.Addr) bool
 
@@ -41,11 +43,17 @@ type host struct {
 	in      chan datagram
 	last    time.Time
 	plugged bool
+
+	resolved map[netip.Addr]bool
+	pending  map[netip.Addr][]outgoing // what waits for an address
 }
 
 type outgoing struct {
 	data []byte
 	to   netip.Addr
+	// An ARP packet has no data. It is a request for an address, or the reply to one.
+	asks    netip.Addr
+	replies bool
 }
 
 func addrOf(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}) }
@@ -66,7 +74,7 @@ func (a *air) set(change func()) {
 
 // add starts a node. Its ID is its index plus one unless change sets another.
 func (a *air) add(change ...func(*Config)) *host {
-	h := &host{air: a, index: len(a.hosts), in: make(chan datagram, 4096), plugged: true}
+	h := &host{air: a, index: len(a.hosts), in: make(chan datagram, 4096), plugged: true, resolved: map[netip.Addr]bool{}, pending: map[netip.Addr][]outgoing{}}
 	c := Config{Self: ShortID(h.index + 1), MeshPort: 7411, Keys: func() [][]byte { return [][]byte{newKey, oldKey} }, Log: slog.New(slog.DiscardHandler)}
 	c.Interfaces = func() (all []Interface) {
 		a.set(func() {
@@ -141,12 +149,49 @@ func (h *host) Close() error { return nil }
 func (h *host) Send(b []byte, to netip.AddrPort) error {
 	a := h.air
 	a.set(func() {
-		if h.queue = append(h.queue, outgoing{b, to.Addr()}); len(h.queue) == 1 {
-			a.waiting = append(a.waiting, h)
+		out := outgoing{data: b, to: to.Addr()}
+		if !a.arp || out.to.IsMulticast() || isSubnet(out.to) || h.resolved[out.to] {
+			h.enqueue(out)
+			return
 		}
-		a.transmit()
+		h.pending[out.to] = append(h.pending[out.to], out)
+		if len(h.pending[out.to]) == 1 {
+			h.resolve(out.to, 3)
+		}
 	})
 	return nil
+}
+
+func (h *host) enqueue(out outgoing) {
+	h.queue = append(h.queue, out)
+	if len(h.queue) == 1 {
+		h.air.waiting = append(h.air.waiting, h)
+	}
+	h.air.transmit()
+}
+
+// resolve asks for an address once a second, as Linux does, and then drops what waits for it.
+func (h *host) resolve(ip netip.Addr, tries int) {
+	if h.resolved[ip] || tries == 0 || h.air.t.Context().Err() != nil {
+		delete(h.pending, ip)
+		return
+	}
+	h.enqueue(outgoing{to: addrOf(254), asks: ip})
+	time.AfterFunc(time.Second, func() { h.air.set(func() { h.resolve(ip, tries-1) }) })
+}
+
+func (h *host) hearARP(from netip.Addr, packet outgoing) {
+	if !packet.replies && packet.asks != addrOf(h.index) {
+		return
+	}
+	if !packet.replies {
+		h.enqueue(outgoing{to: from, replies: true})
+	}
+	h.resolved[from] = true
+	for _, out := range h.pending[from] {
+		h.enqueue(out)
+	}
+	delete(h.pending, from)
 }
 
 func (a *air) transmit() {
@@ -159,13 +204,17 @@ func (a *air) transmit() {
 	if toAll && a.groupRate > 0 {
 		rate = a.groupRate
 	}
-	d, source := airtime(len(out.data), rate), netip.AddrPortFrom(addrOf(from.index), Port)
+	d, source := a.keying+airtime(len(out.data), rate), netip.AddrPortFrom(addrOf(from.index), Port)
 	a.busy, a.used, a.tape = true, a.used+d, append(a.tape, datagram{data: out.data, from: source})
 	time.AfterFunc(d, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		for _, h := range a.hosts {
 			if h == from || !toAll && out.to != addrOf(h.index) || rand.Float64() < a.loss || a.drops != nil && a.drops(from.index, h.index, out.to) {
+				continue
+			}
+			if out.data == nil {
+				h.hearARP(source.Addr(), out)
 				continue
 			}
 			late := a.delay + rand.N(a.jitter+1)

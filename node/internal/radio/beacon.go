@@ -9,8 +9,8 @@ import (
 
 const (
 	maxEchoes  = 40
-	beaconSize = 100 // typical, for timers
-	firstHello = 180 * time.Millisecond
+	beaconSize = 100                     // typical, for timers
+	firstHello = 1800 * time.Millisecond // longer than a neighbour's first beacon takes on a slow radio
 	slowHello  = time.Minute
 	// patientHellos is the number of unanswered requests for an echo after which both methods are tried again.
 	patientHellos = 6
@@ -48,6 +48,21 @@ func (s *station) turn(now time.Time) time.Time {
 	return later(now, s.beacons.last.Add(10*slot)).Add(rand.N(time.Duration(min(n, maxEchoes)+1) * slot))
 }
 
+// answerTime is when to echo a neighbour. Without a verdict, nodes answer in the order of their IDs.
+func (s *station) answerTime(asker *peer, now time.Time) time.Time {
+	rank := time.Duration(s.rank(asker))
+	switch {
+	case s.survey.verdict != unmeasured:
+		return s.turn(now)
+	case s.slow(now):
+		if asker.Node < s.cfg.Self {
+			rank++ // it may have started together with this node
+		}
+		return later(now, s.spacing.listen).Add(rank * 2 * s.airtime(beaconSize))
+	}
+	return now.Add(s.lull() - startLull/3 + rank*s.rankSlot()/4)
+}
+
 // publish has a beacon sent at a time, and repeated against loss.
 func (s *station) publish(at time.Time, repeats int) {
 	advance(&s.beacons.news, at)
@@ -55,11 +70,14 @@ func (s *station) publish(at time.Time, repeats int) {
 }
 
 func (s *station) sendBeacons(now time.Time) {
+	if s.listening(now) {
+		return
+	}
 	b := &s.beacons
 	hello, news := s.asks() && due(b.hello, now), due(b.news, now)
 	if hello {
 		b.hellos++
-		b.hello = now.Add(s.helloPause())
+		b.hello = now.Add(s.helloPause(now))
 	}
 	if news {
 		b.news = (time.Time{})
@@ -74,18 +92,23 @@ func (s *station) sendBeacons(now time.Time) {
 	if due(b.answer, now) {
 		b.answer = time.Time{}
 		if p := s.peers.latest(func(p *peer) bool { return p.owed }); p != nil {
-			s.sendBeacon(p.key, false, now)
+			s.sendBeacon(p.key, s.slow(now), now)
 			b.answer = s.turn(now)
 		}
 	}
 }
 
-func (s *station) helloPause() time.Duration {
-	pause := firstHello << min(max(s.beacons.hellos-3, 0), 10)
+func (s *station) helloPause(now time.Time) time.Duration {
+	pause := firstHello << min(max(s.beacons.hellos-2, 0), 10)
 	if s.beacons.multicast || s.beacons.subnet || s.overheard {
 		pause = (time.Second + time.Duration(len(s.peers))*300*time.Millisecond) << min(s.beacons.hellos/3, 6)
 	}
-	return jitter(min(pause, slowHello))
+	pause = min(pause, slowHello)
+	if s.slow(now) { // the pairs of all nodes leave room for the answers
+		round := time.Duration(2*min(len(s.peers), maxEchoes)+6) * s.airtime(beaconSize)
+		pause = max(pause, round<<min(s.beacons.hellos/3, 3))
+	}
+	return jitter(pause)
 }
 
 func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
@@ -94,8 +117,9 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 	if bytes.Equal(key, s.cfg.Keys()[0]) {
 		out.claims, out.topics = s.claims.list(), s.topics.adverts(now)
 	}
+	tellsAll := b.measured || s.slow(now)
 	for _, p := range s.peers {
-		waits := p.owed || b.measured && p.Verdict == unmeasured && now.Sub(p.beacon) < recently ||
+		waits := p.owed || tellsAll && p.Verdict == unmeasured && now.Sub(p.beacon) < recently ||
 			b.measured && s.survey.verdict == thin && p.Verdict == fast && now.Sub(s.survey.changed) < recently
 		if waits && bytes.Equal(p.key, key) && len(out.echoes) < maxEchoes {
 			out.echoes = append(out.echoes, p.Session)
@@ -123,7 +147,15 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 		flags |= flagSubnet
 	}
 	b.last, b.measured = now, b.measured && !b.news.IsZero()
-	s.send(kindBeacon, flags, key, out.encode(), to)
+	if !asks || s.survey.verdict != unmeasured || s.spacing.narrow() {
+		s.send(kindBeacon, flags, key, out.encode(), to)
+		return
+	}
+	began := time.Now()
+	for i := range uint8(2) {
+		out.pair = pairPart{i + 1, uint32(time.Since(began).Microseconds())}
+		s.send(kindBeacon, flags, key, out.encode(), to)
+	}
 }
 
 func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
@@ -133,6 +165,9 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 	}
 	b, first := &s.beacons, p.beacon.IsZero()
 	p.beacon, p.meshPort = now, in.meshPort
+	if in.pair.Index != 0 && s.remote(p) && s.hearPair(p, h.Seq, in.pair) && s.survey.verdict != unmeasured {
+		return // the first beacon of the pair has said the same
+	}
 	if s.survey.verdict == unmeasured && s.remote(p) { // all we could tell is that they are not alone
 		b.answer = time.Time{}
 		for _, other := range s.peers {
@@ -144,12 +179,13 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 	}
 	if s.remote(p) {
 		s.setHearing(b.multicast || h.Flags&flagSubnet == 0, b.subnet || h.Flags&flagSubnet != 0, now)
-		if first && s.survey.verdict == unmeasured {
-			b.hello = now.Add(s.helloPause())
+		if first && s.survey.verdict == unmeasured || in.pair.Index != 0 && s.slow(now) {
+			b.hello = now.Add(s.helloPause(now))
 		}
 		echoed := slices.Contains(in.echoes, s.session) // so it is no recording
 		b.twoWay = b.twoWay || echoed
 		s.compare(p, h, uint64(in.rate), echoed, now)
+		s.concludeSlow(p, now)
 		if h.Verdict == s.survey.verdict || s.survey.verdict == unmeasured {
 			for _, session := range in.echoes {
 				if other := s.peers[session]; other != nil {
@@ -159,10 +195,7 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 		}
 	}
 	if b.answer.IsZero() && s.peers.count(func(p *peer) bool { return p.owed }) > 0 {
-		b.answer = s.turn(now)
-		if s.survey.verdict == unmeasured {
-			b.answer = now.Add(s.lull() - startLull/3 + time.Duration(s.rank(p))*s.rankSlot()/4)
-		}
+		b.answer = s.answerTime(p, now)
 	}
 	if p.current && s.neighbours[p.Node] {
 		s.hearClaims(p.Node, in.claims, now)

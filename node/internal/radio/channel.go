@@ -23,7 +23,7 @@ const (
 type Channel struct {
 	Name      string
 	FrameSize int
-	RateBps   uint64 // when it began; 0 if not measured
+	RateBps   uint64 // when it began; 0 if nothing is known
 
 	station *station
 	frames  chan datagram
@@ -32,7 +32,7 @@ type Channel struct {
 }
 
 func newChannel(s *station) *Channel {
-	return &Channel{Name: s.Name, FrameSize: s.frameSize(), RateBps: s.survey.rate, station: s, frames: make(chan datagram, 256), seed: maphash.MakeSeed()}
+	return &Channel{Name: s.Name, FrameSize: s.frameSize(), RateBps: s.presumedRate(), station: s, frames: make(chan datagram, 256), seed: maphash.MakeSeed()}
 }
 
 // deliver drops the copies of a frame that came by several methods, which would count as replays.

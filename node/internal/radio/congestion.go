@@ -114,5 +114,5 @@ func (s *station) requestPause(now time.Time) time.Duration {
 	case s.pinging:
 		return jitter(pause)
 	}
-	return jitter(pause << min(v.requests/4+v.silent/2, 4))
+	return jitter(max(pause, s.trainTime()) << min(v.requests/4+v.silent/2, 4))
 }

@@ -70,6 +70,13 @@ type beacon struct {
 	echoes   []uint32  // sessions whose beacons were heard
 	claims   [][4]byte // addresses of unicast nodes that the sender serves
 	topics   []advert
+	pair     pairPart
+}
+
+// A pairPart ends a beacon that is sent twice, back to back.
+type pairPart struct {
+	Index  uint8  // 1 or 2; 0 in a single beacon
+	Micros uint32 // since the first was sent
 }
 
 type trainRequest struct {
@@ -118,7 +125,11 @@ func decode(b []byte, values ...any) (rest []byte, ok bool) {
 }
 
 func (b beacon) encode() []byte {
-	return encode(beaconHead{b.rate, b.meshPort, uint8(len(b.echoes)), uint8(len(b.claims)), uint8(len(b.topics))}, b.echoes, b.claims, b.topics)
+	out := encode(beaconHead{b.rate, b.meshPort, uint8(len(b.echoes)), uint8(len(b.claims)), uint8(len(b.topics))}, b.echoes, b.claims, b.topics)
+	if b.pair.Index != 0 {
+		out = append(out, encode(b.pair)...)
+	}
+	return out
 }
 
 func parseBeacon(body []byte) (beacon, bool) {
@@ -127,8 +138,9 @@ func parseBeacon(body []byte) (beacon, bool) {
 	if !ok || h.Echoes > maxEchoes || h.Claims > maxClaims || h.Topics > maxTopics {
 		return beacon{}, false
 	}
-	b := beacon{h.Rate, h.MeshPort, make([]uint32, h.Echoes), make([][4]byte, h.Claims), make([]advert, h.Topics)}
-	_, ok = decode(body, b.echoes, b.claims, b.topics)
+	b := beacon{rate: h.Rate, meshPort: h.MeshPort, echoes: make([]uint32, h.Echoes), claims: make([][4]byte, h.Claims), topics: make([]advert, h.Topics)}
+	body, ok = decode(body, b.echoes, b.claims, b.topics)
+	decode(body, &b.pair) // it is optional
 	return b, ok
 }
 

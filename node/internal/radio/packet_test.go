@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-var testBeacon = beacon{64000, 7411, []uint32{5}, [][4]byte{{192, 0, 2, 9}}, []advert{{6, 7, 1, 100}}}
+var testBeacon = beacon{64000, 7411, []uint32{5}, [][4]byte{{192, 0, 2, 9}}, []advert{{6, 7, 1, 100}}, pairPart{2, 8}}
 
 func TestFormat(t *testing.T) {
 	h := header{kindBeacon, flagAsks | flagRoot, thin, 2, 3, 4}
-	const want = "012101" + "0000000000000002" + "00000003" + "00000004" + "0000fa00" + "1cf3" + "010101" + "00000005" + "c0000209" + "00000006" + "0000000000000007" + "0164"
+	const want = "012101" + "0000000000000002" + "00000003" + "00000004" + "0000fa00" + "1cf3" + "010101" + "00000005" + "c0000209" + "00000006" + "0000000000000007" + "0164" + "0200000008"
 	if got := hex.EncodeToString(encode(h, testBeacon.encode())); got != want {
 		t.Errorf("got %s", got)
 	}

@@ -26,6 +26,9 @@ type peer struct {
 	told     bool      // a neighbour has told it a verdict
 	misses   int       // requests since it was last heard
 	asked    time.Time
+
+	pairSeq   uint32    // of the first beacon of its latest pair
+	pairBegan time.Time // when that arrived
 }
 
 // peers are indexed by session. Ended sessions stay, so that their packets cannot be replayed.

@@ -87,6 +87,7 @@ type Config struct {
 	Interfaces func() []Interface
 	Keys       func() [][]byte        // gossip keys of all network secrets, newest first; at least one
 	Silent     func(name string) bool // under radio silence; may be nil
+	File       string                 // where thin verdicts are kept across restarts; may be empty
 	Log        *slog.Logger
 }
 
@@ -103,6 +104,7 @@ type shared struct {
 type Radios struct {
 	cfg    Config
 	shared shared
+	memory memory
 	failed map[string]bool // interfaces whose failure was logged
 
 	mu       sync.Mutex
@@ -112,6 +114,7 @@ type Radios struct {
 // Open opens the sockets of the present interfaces. Run closes them.
 func Open(c Config) *Radios {
 	r := &Radios{cfg: c, failed: map[string]bool{}, shared: shared{changed: make(chan struct{}, 1), roots: make(chan []byte, 1)}}
+	r.memory = loadMemory(c.File)
 	r.scan()
 	return r
 }
@@ -132,8 +135,10 @@ func (r *Radios) Run(ctx context.Context) error {
 		}
 		select {
 		case <-tick.C:
+			r.remember()
 			r.scan()
 		case <-ctx.Done():
+			r.remember()
 			return nil
 		}
 	}
@@ -155,7 +160,9 @@ func (r *Radios) scan() {
 		}
 		socket, err := i.Open()
 		if err == nil {
-			now = append(now, newStation(i, socket, r.cfg, &r.shared))
+			s := newStation(i, socket, r.cfg, &r.shared)
+			s.remembered = r.memory.verdicts[memoryKey(i)]
+			now = append(now, s)
 		} else if !r.failed[i.Name] {
 			r.failed[i.Name] = true
 			r.cfg.Log.Warn("interface cannot be measured and uses unicast links", "interface", i.Name, "err", err)
@@ -284,7 +291,7 @@ func (p Path) Open() bool { return !p.Silent && (!p.Mode.Quiet() && !p.Pinged ||
 func (r *Radios) Path(ip netip.Addr) (p Path) {
 	ip = ip.Unmap()
 	r.at(ip, func(s *station) {
-		p = Path{Mode: s.mode, Silent: s.silent(), RateBps: max(s.survey.rate, s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
+		p = Path{Mode: s.mode, Silent: s.silent(), RateBps: max(s.presumedRate(), s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
 		_, p.Ours = s.claims.own[ip]
 		_, p.Taken = s.claims.others[ip]
 		if peer := s.peers.latest(func(p *peer) bool { return p.addr == ip }); peer != nil && s.neighbours[peer.Node] {
@@ -323,6 +330,9 @@ type Status struct {
 	RateBps uint64       // 0 if not measured
 	Unicast []netip.Addr // nodes on a broadcast channel that do not take part in it
 	Blocks  []Block
+
+	Unmeasured bool // neighbours answer beacons but no measurement, so the interface is presumed to be thin
+	Jammed     bool // a fast interface has become so slow that its queues have to drain first
 }
 
 // Status describes all interfaces.
@@ -333,7 +343,11 @@ func (r *Radios) Status() (out []Status) {
 			unicast = append(unicast, netip.AddrFrom4(a))
 		}
 		slices.SortFunc(unicast, netip.Addr.Compare)
-		out = append(out, Status{s.Name, s.mode, s.mode.Quiet() || s.pinging || s.silent(), s.survey.rate, unicast, s.blocks(unicast)})
+		now := time.Now()
+		out = append(out, Status{
+			Name: s.Name, Mode: s.mode, Held: s.mode.Quiet() || s.pinging || s.silent(), RateBps: s.survey.rate, Unicast: unicast, Blocks: s.blocks(unicast),
+			Unmeasured: s.presumedThin(now) && s.beacons.twoWay && !now.Before(s.hold), Jammed: s.congested(now),
+		})
 	})
 	return out
 }

@@ -73,7 +73,7 @@ func TestNodeAloneWaitsBriefly(t *testing.T) {
 		if h.Path(addrOf(5)).Open() || !h.Path(addrOf(0)).Open() || !h.Path(netip.MustParseAddr("198.51.100.1")).Open() {
 			t.Error("exactly the other hosts of the subnet must wait")
 		}
-		a.await("links", time.Second, func(h *host) bool { return h.Path(addrOf(5)).Open() })
+		a.await("links", 3*time.Second, func(h *host) bool { return h.Path(addrOf(5)).Open() })
 	})
 }
 

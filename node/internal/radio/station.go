@@ -2,6 +2,7 @@ package radio
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net/netip"
@@ -14,10 +15,12 @@ import (
 )
 
 const (
-	silenceHold = 700 * time.Millisecond // unicast waits so long for a first sign of a neighbour
-	measureHold = 30 * time.Second       // and so long for a verdict after that
-	echoHold    = 4 * time.Second        // and so long for a sign that broadcast works
-	lonelyAfter = time.Minute            // a channel without neighbours lets unicast look for some
+	silenceHold = 2500 * time.Millisecond // unicast waits so long for a first sign of a neighbour
+	measureHold = 30 * time.Second        // and so long for a verdict after that
+	echoHold    = 4 * time.Second         // and so long for a sign that broadcast works
+	lonelyAfter = time.Minute             // a channel without neighbours lets unicast look for some
+
+	maxEarlyFrames = 32
 )
 
 // probeLimits bound the packets that are decrypted.
@@ -53,6 +56,12 @@ type station struct {
 	observed  uint64   // rate, by the broadcast link
 	channel   *Channel // nil unless the broadcast link is to run
 
+	// early are the frames that were heard while measuring. They hold the hellos of neighbours that
+	// had their verdict first, and asking for those again would take long on a slow channel.
+	early      []datagram
+	opens      time.Time   // the channel, at the earliest
+	remembered thinVerdict // from before the start
+
 	neighbours map[ShortID]bool // on the broadcast link
 	company    time.Time        // when there last was one, or the link started
 	routes     routes
@@ -60,6 +69,7 @@ type station struct {
 	methods    method // by which frames and beacons are broadcast
 
 	beacons   beacons
+	spacing   spacing
 	survey    survey
 	claims    claims
 	topics    topics
@@ -75,7 +85,7 @@ func newStation(i Interface, socket Socket, c Config, sh *shared) *station {
 		kick:    make(chan struct{}, 1), peers: peers{}, started: now, hold: now.Add(silenceHold), mode: Measuring,
 		neighbours: map[ShortID]bool{}, claims: newClaims(), topics: topics{}, withdrawn: map[ShortID]time.Time{},
 	}
-	s.survey = survey{meter: meter{size: smallProbe, largest: i.frameSize()}, trains: map[uint32]*train{}, next: now.Add(silenceHold / 2)}
+	s.survey = survey{meter: meter{size: smallProbe, largest: i.frameSize()}, trains: map[uint32]*train{}, next: now.Add(firstSearch)}
 	s.beacons.hello = now
 	s.routes, s.rounds.pings = routes{}, map[uint32]sentPing{}
 	s.methods = s.chooseMethods(now)
@@ -125,7 +135,7 @@ func (s *station) step() time.Time {
 	s.sendBeacons(now)
 	s.askRoot(now)
 	next := now.Add(5 * time.Second)
-	for _, t := range []time.Time{s.hold, s.beacons.hello, s.beacons.answer, s.beacons.news, s.survey.next, s.survey.firstEnd(), s.fetch.next, nextRound} {
+	for _, t := range []time.Time{s.hold, s.opens, s.beacons.hello, s.beacons.answer, s.beacons.news, s.survey.next, s.survey.firstEnd(), s.spacing.listen, s.fetch.next, nextRound} {
 		if t.After(now) && t.Before(next) {
 			next = t
 		}
@@ -134,10 +144,14 @@ func (s *station) step() time.Time {
 }
 
 func (s *station) chooseMode(now time.Time) {
-	broadcast := s.survey.verdict == thin && s.beacons.twoWay
+	isThin := s.survey.verdict == thin || s.presumedThin(now)
+	// An open channel stays while the interface is measured.
+	stays := s.channel != nil && (s.beacons.twoWay || s.remembered.Broadcast) && s.survey.verdict != fast
+	broadcast := stays || isThin && (s.beacons.twoWay || s.remembered.Broadcast && s.survey.verdict == unmeasured)
 	if s.cfg.Always { // it starts with a rate, if one is to be had
 		broadcast = s.channel != nil || s.survey.verdict != unmeasured || !now.Before(s.hold)
 	}
+	broadcast = broadcast && (s.channel != nil || !now.Before(s.opens))
 	if broadcast != (s.channel != nil) {
 		s.channel = nil
 		s.company = now
@@ -146,8 +160,12 @@ func (s *station) chooseMode(now time.Time) {
 		clear(s.routes)
 		if broadcast {
 			s.channel = newChannel(s)
+			s.deliverEarly(now)
 		}
 		signal(s.shared.changed)
+	}
+	if s.channel != nil || !now.Before(s.hold) {
+		s.early = nil
 	}
 	mode := Links
 	switch {
@@ -159,7 +177,7 @@ func (s *station) chooseMode(now time.Time) {
 		}
 	case now.Before(s.hold) && !broadcast:
 		mode = Measuring
-	case s.survey.verdict == thin:
+	case isThin:
 		mode = Sparse
 	}
 	if mode == s.mode {
@@ -172,6 +190,13 @@ func (s *station) chooseMode(now time.Time) {
 	signal(s.shared.changed)
 }
 
+func (s *station) deliverEarly(now time.Time) {
+	for _, d := range s.early {
+		d.at = now
+		s.channel.deliver(d)
+	}
+}
+
 // expectsNeighbours reports whether a channel without neighbours still keeps unicast off the interface.
 func (s *station) expectsNeighbours(now time.Time) bool {
 	return now.Sub(s.company) < max(lonelyAfter, 200*s.airtime(rootPartSize)) && len(s.routes.sorted((*route).unicastOnly)) == 0
@@ -182,14 +207,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	defer s.mu.Unlock()
 	s.heard += len(b) + Overhead
 	if len(b) > 0 && b[0] == markFrame {
-		s.listenInSilence()
-		if s.channel != nil {
-			s.channel.deliver(datagram{b, from, at})
-			s.claims.heardFrame(from.Addr(), at)
-		} else if !s.overheard && s.survey.verdict == unmeasured { // once, since anybody can send this
-			s.overheard, s.hold = true, later(s.hold, at.Add(measureHold/3))
-			signal(s.kick)
-		}
+		s.receiveFrame(datagram{b, from, at})
 		return
 	}
 	if s.silent() || !s.crowd.Admit(from.Addr()) {
@@ -207,6 +225,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	s.crowd.Vouch(p.addr)
 	p.key, p.current = key, bytes.Equal(key, keys[0])
 	if s.remote(p) {
+		s.spacing.add(len(b), at)
 		s.meet(p, now)
 		s.hearNeighbour(p, now)
 	}
@@ -221,6 +240,27 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 		s.sendRoot(p, body, now)
 	case kindRoot:
 		s.hearRoot(body, now)
+	}
+	signal(s.kick)
+}
+
+// receiveFrame takes a frame of the broadcast link.
+func (s *station) receiveFrame(d datagram) {
+	s.listenInSilence()
+	if s.channel != nil {
+		s.channel.deliver(d)
+		s.claims.heardFrame(d.from.Addr(), d.at)
+		return
+	}
+	if s.survey.verdict != fast && len(s.early) < maxEarlyFrames {
+		s.early = append(s.early, d)
+	}
+	if s.survey.verdict != unmeasured || s.overheard { // the rest is done once, since anybody can send a frame
+		return
+	}
+	s.overheard, s.hold = true, later(s.hold, d.at.Add(measureHold/3))
+	if s.slow(d.at) { // the beacon with the neighbours' verdict may have been lost
+		advance(&s.beacons.hello, d.at.Add(4*s.airtime(beaconSize)))
 	}
 	signal(s.kick)
 }
@@ -250,10 +290,7 @@ func (s *station) send(k kind, flags uint8, key, body []byte, to netip.AddrPort)
 
 // airtime is how long a datagram takes here, as far as is known.
 func (s *station) airtime(size int) time.Duration {
-	if s.survey.verdict == unmeasured {
-		return airtime(size, 32_000)
-	}
-	return airtime(size, min(s.survey.rate, 4_000_000))
+	return airtime(size, min(cmp.Or(s.presumedRate(), 32_000), 4_000_000))
 }
 
 const replyRate, replyBurst = 100_000, 9_000_000

@@ -10,7 +10,9 @@ const (
 	maxRequests = 16                     // in one measurement
 	maxMisses   = 8                      // unanswered requests after which a peer counts as gone
 	startLull   = 180 * time.Millisecond // longer than two beacons at 9.6 kb/s
-	checkPause  = 10 * time.Second       // at least, between two measurements
+	startWindow = 700 * time.Millisecond // nodes that are heard within it have started together with this one
+	firstSearch = silenceHold - 200*time.Millisecond
+	checkPause  = 10 * time.Second // at least, between two measurements
 	fastCheck   = 15 * time.Minute
 	checkBytes  = 16 << 10 // on all links of an interface together; a check costs about 1 kB
 )
@@ -62,7 +64,7 @@ func (s *station) meet(p *peer, now time.Time) {
 	case v.requests > 0 && (p.Kind != kindBeacon || !p.beacon.IsZero()):
 	case now.Sub(s.met) >= measureHold:
 		s.recheck(now)
-	case p.Verdict == fast || first && now.Sub(s.started) > silenceHold:
+	case p.Verdict == fast || first && now.Sub(s.started) > startWindow:
 		v.next = now
 	case first || p.beacon.IsZero() && v.next.After(now):
 		rank := s.rank(p)
@@ -159,7 +161,7 @@ func (s *station) measure(now time.Time) {
 			s.evaluate(t, now)
 		}
 	}
-	if !due(v.next, now) {
+	if !due(v.next, now) || s.listening(now) || s.slow(now) && now.Before(s.hold) {
 		return
 	}
 	if v.requests >= maxRequests {
@@ -202,9 +204,12 @@ func (s *station) search(now time.Time) {
 	v.silent = 0
 	v.ended = now
 	v.suspicion = suspicion{}
-	v.next = now.Add(jitter(min(silenceHold<<min(v.searches, 12), fastCheck)))
+	v.next = now.Add(jitter(min(max(startWindow, s.trainTime())<<min(v.searches, 12), fastCheck)))
 	v.searches++
 }
+
+// trainTime is how long to wait for a train on a channel that others use too.
+func (s *station) trainTime() time.Duration { return 3 * (trainLength + 2) * s.airtime(smallProbe) }
 
 func (s *station) request(to netip.Addr, key []byte, now time.Time) {
 	id, v := rand.Uint32(), &s.survey
