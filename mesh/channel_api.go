@@ -118,4 +118,8 @@ type ChannelStatus struct {
 	Packet  bool           // it is a packet radio
 	Held    bool           // the gate has been closed for longer than a few frames take
 	Waiting map[string]int // bundles and file blocks that wait to be sent, by the kinds of Airtime
+
+	// Keying is the airtime of each frame that does not depend on its size, on an IP channel.
+	// RateBps includes it for full frames.
+	Keying time.Duration
 }

@@ -71,6 +71,7 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 		c.LoadPercent = st.Load
 		c.LossPercent = st.Loss
 		c.QueueDelay = st.QueueDelay
+		c.Keying = st.Keying
 		c.Backlog = st.Backlog
 		c.BacklogBytes = st.BacklogBytes
 		c.BacklogAge = st.BacklogAge

@@ -28,6 +28,7 @@ type channelDriver struct {
 
 	start             time.Time
 	started           bool // the engine has its items
+	alerted           bool // an urgent message has gone out before the end of the hellos
 	refetch           time.Duration
 	covered           time.Duration // when the packet radio last looked at the faster paths
 	tx, rx, malformed uint64
@@ -287,16 +288,21 @@ func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
 }
 
 func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
-	if now := d.now(); d.engine.Open(now) > now {
-		return nil, min(d.engine.Open(now), d.engine.Tidy(now))
+	now := d.now()
+	if open := max(d.engine.Open(now), d.engine.RadioFree()); open > now {
+		return nil, min(open, d.engine.Tidy(now))
 	}
 	frames, next, err := d.auth.Poll(d.now())
 	d.fail(err)
 	for _, f := range frames {
 		d.engine.Foreign(d.now(), len(f)-frameauth.Overhead, true)
 	}
+	if free := d.engine.RadioFree(); free > d.now() {
+		return frames, free
+	}
 	for {
-		if opening := d.auth.Opening(); d.now() < opening {
+		alert := d.auth.Introduced() && d.engine.Alerting() // it needs only our own hello before it
+		if opening := d.auth.Opening(); d.now() < opening && !alert {
 			next = min(next, opening)
 			break
 		}
@@ -304,6 +310,10 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 		next = min(next, again)
 		if payload == nil {
 			break
+		}
+		if alert && !d.alerted && d.now() < d.auth.Opening() {
+			d.alerted = true
+			d.auth.RepeatHello(d.now())
 		}
 		frame := d.auth.Seal(payload)
 		if copies, redundant := d.engine.Redundant(); redundant && d.fallback != nil {

@@ -47,7 +47,12 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		}
 		e.probe = now + period + e.within(period)
 	}
-	wait := excess - m.air(size)
+	// The gap before a short frame is its airtime if it had to wait, and never less than that.
+	waited := excess > gap/2+minKeying && e.pacer.leaves < m.arrived-m.air(size) // but not for one of our frames
+	if n.confirmed && 4*size < e.frameSize() && (paired || waited || gap < m.air(size)*2/3) {
+		m.sampleShort(size, gap)
+	}
+	wait := excess - m.atRate(size) // the lowest delay includes the keying
 	if h.flags&flagPaired != 0 {
 		wait -= m.air(n.lastSize)
 	}

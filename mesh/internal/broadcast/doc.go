@@ -85,6 +85,9 @@ type Item struct {
 	Confirm bool
 }
 
+// alarming reports whether the item is an urgent message of this node that has no other holder yet.
+func (it Item) alarming() bool { return it.Own && it.Confirm && it.Queue == Urgent }
+
 // Content is an item as it travels. Body is the same at all holders, so that symbols
 // from several of them combine. Note may differ.
 type Content struct{ Note, Body []byte }

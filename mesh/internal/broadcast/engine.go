@@ -65,7 +65,7 @@ type inventory struct {
 func New(now Time, c Config) *Engine {
 	e := &Engine{
 		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now,
-		meter: newMeter(c.Rate, c.Overhead), pacer: pacer{share: maxShare}, near: neighbours{due: never},
+		meter: newMeter(c.Rate, c.Overhead, c.FrameSize), pacer: pacer{share: maxShare}, near: neighbours{due: never},
 	}
 	if c.Packet != nil {
 		e.meter.known = c.Packet.Airtime
@@ -79,7 +79,7 @@ func New(now Time, c Config) *Engine {
 }
 
 // Reset replaces all items, at the start and when their keys change. Nothing is pushed,
-// except during a hold.
+// except during a hold, and a few urgent messages that no neighbour is known to hold.
 func (e *Engine) Reset(now Time, items []Item) {
 	e.inventory = inventory{out: outbox{load: e.host.Load}, kept: archiveFeed{known: map[Key][]Name{}, due: never}}
 	for i := range e.comparers {
@@ -134,7 +134,8 @@ func (e *Engine) Add(now Time, it Item) {
 		return
 	}
 	e.active = now
-	if e.gate.held && it.Own && it.Class <= Mail { // whoever is there afterwards
+	// Whoever is there after a hold, or has been switched on and not been heard yet.
+	if e.gate.held && it.Own && it.Class <= Mail || len(e.near.all) == 0 && it.alarming() {
 		e.push(now, it, []Name{anybody}, 0)
 		return
 	}
@@ -267,8 +268,12 @@ func (e *Engine) Purged(now Time, key Key) {
 	e.notices.add(n)
 }
 
-// Fetch asks for items of class File or Kept, for as long as the host wants them.
+// Fetch asks for items of class File or Kept, for as long as the host wants them. Files are
+// fetched one after another, in the order of their first keys.
 func (e *Engine) Fetch(now Time, class Class, keys []Key) {
+	if class == File {
+		e.in.orderFiles(keys)
+	}
 	for _, key := range keys {
 		if e.in.find(key) != nil || e.in.resting(now, key) || e.barred(class) {
 			continue
@@ -303,12 +308,11 @@ func (e *Engine) confirm(n *neighbour, on bool) {
 	}
 }
 
-// frameSize keeps a frame to about 0.6 s, which is how long FLASH may wait for it.
 func (e *Engine) frameSize() int {
 	if e.cfg.Packet != nil {
 		return e.cfg.FrameSize
 	}
-	return min(e.cfg.FrameSize, max(int(e.meter.rate*6/10), 640))
+	return e.meter.frameSize()
 }
 
 func (e *Engine) timing() timing {
@@ -349,6 +353,7 @@ type Stats struct {
 	Rate         int64 // bytes per second
 	Load, Loss   int   // per cent
 	QueueDelay   time.Duration
+	Keying       time.Duration
 	Airtime      [Classes + 1]time.Duration // content by class, then overhead
 	Backlog      int
 	BacklogBytes int64
@@ -360,7 +365,7 @@ type Stats struct {
 
 // Stats returns the measurements.
 func (e *Engine) Stats(now Time) Stats {
-	s := Stats{Rate: e.meter.rate, Load: e.meter.loadPercent(now), Loss: e.meter.lossPercent(), QueueDelay: e.meter.queue, Airtime: e.meter.airtime}
+	s := Stats{Rate: e.meter.rate, Load: e.meter.loadPercent(now), Loss: e.meter.lossPercent(), QueueDelay: e.meter.queue, Keying: e.meter.keyingTime(), Airtime: e.meter.airtime}
 	s.LoadByClass = e.meter.loadByClass(now)
 	count := func(class Class, since Time, size int) {
 		if class <= Mail {

@@ -159,6 +159,62 @@ func TestAFileIsSentOnceAndRepairedOnce(t *testing.T) {
 	}
 }
 
+func TestFilesFinishOneAfterAnother(t *testing.T) {
+	for seed := range uint64(3) {
+		w := newWorld(t, radio{nodes: 5, bps: 19200, loss: .1}, seed)
+		w.run(30 * sec)
+		var files [][]Key
+		for _, s := range w.all {
+			files = append(files, s.share(50_000))
+		}
+		for _, s := range w.all {
+			s.Fetch(w.now, File, slices.DeleteFunc(slices.Concat(files...), s.has))
+		}
+		const one = 50_000 * 8 * sec / 19200
+		first := w.await(time.Hour, files[0]...)
+		all := first + w.await(12*one, slices.Concat(files...)...)
+		if first > all*3/5 { // the sender of the first fetches the second meanwhile
+			t.Errorf("seed %d: the first file took %v, and all five %v", seed, first, all)
+		}
+	}
+}
+
+func TestAFileWithoutHolderHoldsUpNoOther(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 64000}, 1)
+	w.run(30 * sec)
+	lost, kept := w.all[0].share(200_000), w.all[1].share(50_000)
+	w.all[2].Fetch(w.now, File, slices.Concat(lost, kept))
+	w.all[1].refuses = func(Key) bool { return true }
+	w.run(5 * sec)
+	clear(w.all[0].got)
+	w.await(time.Minute, kept...)
+}
+
+func TestKeyingIsMeasured(t *testing.T) {
+	for _, r := range []radio{{bps: 9600, keying: 300 * time.Millisecond}, {bps: 256000, keying: 100 * time.Millisecond}, {bps: 9600}, {bps: 256000}} {
+		r.nodes, r.loss = 6, .1
+		w := newWorld(t, r, 1)
+		w.work(false, &outcome{})
+		for _, s := range w.all {
+			short := r.keying + (40+testOverhead)*8*sec/time.Duration(r.bps)
+			if got := s.meter.air(40); got < short*2/3 || got > short*3/2+minKeying {
+				t.Errorf("%v: station %d assumes %v for a frame of %v", r, s.index, got, short)
+			}
+		}
+	}
+}
+
+func TestAnUrgentMessageDoesNotWaitForNeighbours(t *testing.T) {
+	w := newWorld(t, radio{nodes: 5, bps: 2400, keying: 300 * time.Millisecond}, 1)
+	before, after := w.invent(1, Urgent, 330), w.invent(2, Urgent, 330)
+	before.Own, before.Confirm, after.Own, after.Confirm = true, true, true, true
+	s := w.all[0]
+	s.got[1], s.got[2] = 0, 0
+	s.Reset(0, []Item{before})
+	s.Add(0, after)
+	w.await(10*sec, before.Key, after.Key)
+}
+
 // A holder's next symbols may be ones that the receiver has: it has restarted, or relays
 // have used up the code. The one that is missing can be a hundred requests away.
 func TestRepairGetsPastKnownSymbols(t *testing.T) {

@@ -16,11 +16,26 @@ type gate struct {
 // Open returns when the next frame may be sent, the engine's or a foreign one.
 func (e *Engine) Open(now Time) Time {
 	at, urgent := e.opens(now, false), e.opens(now, true)
-	if slices.ContainsFunc(e.out.jobs, (*job).alert) {
+	if e.Alerting() {
 		at = min(at, urgent)
 	}
 	return max(at, e.budget.free)
 }
+
+// slowFrame is the airtime of a full frame from which a radio's queue may not hold two.
+const slowFrame = time.Second
+
+// RadioFree returns when the radio of a very slow IP channel has sent this node's last frame.
+// It may drop another that comes sooner, be it a hello or a FLASH. Faster radios are always free.
+func (e *Engine) RadioFree() Time {
+	if e.timing().frame <= slowFrame {
+		return 0
+	}
+	return e.pacer.leaves + e.pacer.rest
+}
+
+// Alerting reports whether an urgent message of this node waits to be sent.
+func (e *Engine) Alerting() bool { return slices.ContainsFunc(e.out.jobs, (*job).alert) }
 
 // opens returns when a frame may be sent, or when to ask again. After a hold that is a random
 // time, earlier for urgent frames: a silence ends for a whole unit at once.
@@ -56,13 +71,23 @@ func (e *Engine) Held() bool { return e.gate.held }
 
 const (
 	maxRequeued = 32
+	maxAlarms   = 4 // urgent messages that are pushed at the start
 	// After a briefer hold, such as a modem's start, reconciliation is cheaper than sending again.
 	briefHold = 30 * time.Second
 )
 
 // requeue restores the queue of a held channel from our own messages that nobody has confirmed.
+// An open IP channel pushes only a few urgent ones: reconciliation takes a minute on a slow radio.
 func (e *Engine) requeue(now Time, items []Item) {
-	if len(items) == 0 || e.Open(now) <= now || !e.gate.held {
+	if len(items) == 0 {
+		return
+	}
+	if e.Open(now) <= now || !e.gate.held {
+		for _, it := range items {
+			if e.cfg.Packet == nil && it.alarming() && it.Size <= expressSize && len(e.out.jobs) < maxAlarms {
+				e.push(now, it, []Name{anybody}, 0)
+			}
+		}
 		return
 	}
 	for _, it := range items {

@@ -45,6 +45,7 @@ type inbox struct {
 	wants    []*want // by class, then age
 	arrivals recent[arrival]
 	sources  recent[Name] // who last sent a piece of a file
+	files    []Key        // the files to fetch, the first one first; the keys lack PieceBits
 	jitter   int64        // of 1024: where in the window our next request falls
 }
 
@@ -151,14 +152,54 @@ func (w *want) readyAt(near *neighbours) Time {
 	return w.ready
 }
 
-// foremost lists the wants that may be requested. The rest would only wait at the holder.
+// orderFiles takes the order of the files from the keys of their pieces.
+func (in *inbox) orderFiles(pieces []Key) {
+	in.files = in.files[:0]
+	for _, key := range pieces {
+		in.files = append(in.files, key>>PieceBits)
+	}
+	in.files = slices.Compact(in.files)
+}
+
+// ofHeldFile reports whether the want is a piece of a file, and a neighbour is believed to hold it.
+func (w *want) ofHeldFile() bool { return w.class == File && !w.passive && len(w.holders) > 0 }
+
+// soughtAnew reports whether the want is a piece of a file, and the first search for a holder is not over.
+func (w *want) soughtAnew() bool {
+	return w.class == File && !w.passive && len(w.holders) == 0 && w.tries < 2
+}
+
+// currentFile returns the first file in the order of which a neighbour holds a missing piece, or
+// may be about to say so.
+func (in *inbox) currentFile() (file Key) {
+	first := len(in.files) + 1
+	for _, w := range in.wants {
+		if !w.ofHeldFile() && !w.soughtAnew() || w.key>>PieceBits == file && first <= len(in.files) {
+			continue
+		}
+		place := slices.Index(in.files, w.key>>PieceBits)
+		if place < 0 { // it was only overheard
+			place = len(in.files)
+		}
+		if place < first {
+			file, first = w.key>>PieceBits, place
+		}
+	}
+	return file
+}
+
+// foremost lists the wants that may be requested. The rest would only wait at the holder, or
+// belong to a later file: files that share the channel would all be late. A holder of a later
+// file is still sought.
 func (in *inbox) foremost() (list []*want) {
-	if len(in.wants) <= maxAsked && !slices.ContainsFunc(in.wants, func(w *want) bool { return w.passive }) {
+	file := in.currentFile()
+	waits := func(w *want) bool { return w.passive || w.ofHeldFile() && w.key>>PieceBits != file }
+	if len(in.wants) <= maxAsked && !slices.ContainsFunc(in.wants, waits) {
 		return in.wants
 	}
 	counts := map[uint64]int{}
 	for _, w := range in.wants {
-		if w.passive {
+		if waits(w) {
 			continue
 		}
 		queue := uint64(w.holder())<<8 | uint64(w.class)

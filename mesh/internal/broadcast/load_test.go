@@ -6,7 +6,7 @@ import (
 )
 
 func TestLoadByClassForgetsEarlierTraffic(t *testing.T) {
-	m, now := newMeter(1000, 0), Time(0)
+	m, now := newMeter(1000, 0, 1000), Time(0)
 	for _, payload := range []usage{{File: 400}, {Mail: 400}} {
 		for range 300 {
 			now += time.Second

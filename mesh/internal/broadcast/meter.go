@@ -14,8 +14,12 @@ const (
 // A meter estimates rate, queueing delay, loss and load. A sender cannot see the queue of
 // a radio behind an Ethernet port, but receivers can: when a frame had to wait for the one
 // before, the gap between their arrivals is its airtime.
+//
+// The rate is that of full frames, and so includes the time that the radio takes to key for each.
+// A short frame takes the same time to key, which is measured apart.
 type meter struct {
 	overhead int                          // bytes on the air besides a frame's own
+	largest  int                          // frame that the medium carries
 	known    func(size int) time.Duration // the airtime, if the modem tells it
 	window   time.Duration                // over which the load is taken
 	rate     int64
@@ -23,6 +27,9 @@ type meter struct {
 	fresh    int      // samples since the last long pause
 	sampled  Time
 	arrived  Time // the last frame, of any sender
+
+	empty   time.Duration   // airtime of a frame without content; 0 if it is not known
+	empties []time.Duration // its last seven samples
 
 	queue time.Duration // moving average
 	loss  int           // moving average, in parts of lossUnit
@@ -34,14 +41,15 @@ type meter struct {
 }
 
 const (
+	minKeying  = 10 * time.Millisecond // less cannot be told from jitter
 	lossUnit   = 100_000
 	loadWindow = 30 * time.Second
 
 	packetLoadWindow = 5 * time.Minute
 )
 
-func newMeter(rate int64, overhead int) meter {
-	m := meter{overhead: overhead, window: loadWindow, loss: lossUnit / 10}
+func newMeter(rate int64, overhead, largest int) meter {
+	m := meter{overhead: overhead, largest: largest, window: loadWindow, loss: lossUnit / 10}
 	m.adopt(rate)
 	return m
 }
@@ -51,7 +59,42 @@ func (m *meter) air(size int) time.Duration {
 	if m.known != nil {
 		return m.known(size)
 	}
+	return m.atRate(size) + m.beyondRate(size)
+}
+
+// frameSize keeps a frame to about 0.6 s, which is how long FLASH may wait for it.
+func (m *meter) frameSize() int { return min(m.largest, max(int(m.rate*6/10), 640)) }
+
+func (m *meter) atRate(size int) time.Duration {
 	return time.Duration(size+m.overhead) * time.Second / time.Duration(m.rate)
+}
+
+// keyingTime is the airtime of a frame that does not depend on its size. It is never quite that of
+// a full frame, whatever was sampled at an earlier rate.
+func (m *meter) keyingTime() time.Duration {
+	full := m.frameSize()
+	keying := (m.empty - m.atRate(0)) * time.Duration(full+m.overhead) / time.Duration(full)
+	if keying < minKeying {
+		return 0
+	}
+	return min(keying, m.atRate(full)*19/20)
+}
+
+// beyondRate is the part of the keying time that the rate does not cover for a frame of this size.
+func (m *meter) beyondRate(size int) time.Duration {
+	full := m.frameSize()
+	return m.keyingTime() * time.Duration(max(full-size, 0)) / time.Duration(full+m.overhead)
+}
+
+// sampleShort takes the airtime of a short frame. Frames that were not heard lengthen many such
+// gaps, so the estimate is the lowest of several samples.
+func (m *meter) sampleShort(size int, gap time.Duration) {
+	full := m.frameSize()
+	content := max(m.atRate(full)-gap, 0) * time.Duration(size) / time.Duration(full-size)
+	m.empties = append(m.empties[max(len(m.empties)-6, 0):], gap-content)
+	if len(m.empties) >= 4 {
+		m.empty = slices.Min(m.empties)
+	}
 }
 
 func (m *meter) adopt(rate int64) {
@@ -65,6 +108,7 @@ func (m *meter) adopt(rate int64) {
 // the estimate lies above the median. A steep fall is believed sooner: queues grow fast.
 func (m *meter) sample(now Time, size int, gap time.Duration) {
 	copy(m.samples[1:], m.samples[:])
+	gap -= min(m.beyondRate(size), gap*3/4)
 	m.samples[0] = min(max(int64(size+m.overhead)*int64(time.Second)/int64(max(gap, 1)), minRate), maxRate)
 	if now-m.sampled > loadWindow {
 		m.fresh = 0

@@ -22,7 +22,8 @@ type pacer struct {
 	shared   Time          // the same of all frames sent and heard
 	last     Time          // when our last frame with content went
 	lastAir  time.Duration
-	leaves   Time // when our last frame is half out of the radio
+	leaves   Time          // when our last frame is half out of the radio
+	rest     time.Duration // the other half
 	stalled  Time
 	feedback limit.Bucket
 	express  limit.Bucket // short messages that go ahead of all these
@@ -41,6 +42,7 @@ type pacer struct {
 
 func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
 	p.turns, p.leaves = neighbours, max(p.leaves+air/2, now)+air/2
+	p.rest = air / 2
 	p.own = max(p.own, now) + air*100/p.share
 	p.shared = max(p.shared, now) + air*100/p.share
 }

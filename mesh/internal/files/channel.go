@@ -1,6 +1,8 @@
 package files
 
 import (
+	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -95,15 +97,18 @@ func (fs *Table) fetchesByChannel(st *file, now step.Time) bool {
 	return wanted && (st.own || fs.used+fs.pendingBytes()+blob.LeafSize <= fs.env.Limits.BlobBytes)
 }
 
-// MissingPieces lists what to request on a channel. For a file that makes no progress, one
+// MissingPieces lists what to request on a channel, the most urgent file first. For a file that makes no progress, one
 // piece is enough to find a source. Unless only is nil, it has the files that count, as Confirmed does.
 func (fs *Table) MissingPieces(now step.Time, only map[broadcast.Key]bool) (keys []broadcast.Key) {
-	for _, st := range fs.order {
+	wanted := slices.DeleteFunc(slices.Clone(fs.order), func(st *file) bool {
+		return !fs.fetchesByChannel(st, now) || only != nil && !only[Piece{Root: st.desc.Root}.key(fs.env.Config.Salt)]
+	})
+	slices.SortFunc(wanted, func(a, b *file) int { // all hearers choose the same among equals
+		return cmp.Or(a.rank().Compare(b.rank()), bytes.Compare(a.desc.Root[:], b.desc.Root[:]))
+	})
+	for _, st := range wanted {
 		if len(keys) >= 12*PieceWindow {
 			break
-		}
-		if !fs.fetchesByChannel(st, now) || only != nil && !only[Piece{Root: st.desc.Root}.key(fs.env.Config.Salt)] {
-			continue
 		}
 		most := len(keys) + 1
 		if len(keys) == 0 || fs.links.OnChannel(st.channel.source) {

@@ -184,6 +184,11 @@ func (e *Endpoint) reload(now time.Duration) error {
 // a frame that overtakes its sender's hello makes every hearer ask for another one.
 func (e *Endpoint) Opening() time.Duration { return e.opening }
 
+// RepeatHello sends the hello once more. Whoever has lost the first cannot read an urgent message.
+func (e *Endpoint) RepeatHello(now time.Duration) {
+	e.plan(plan{kind: kindHello, key: e.keys[0], due: now})
+}
+
 func (e *Endpoint) judge(now time.Duration, s *session) {
 	if s.hello == nil {
 		return
