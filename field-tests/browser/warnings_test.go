@@ -41,13 +41,13 @@ func TestStatusShowsRadioChannels(t *testing.T) {
 	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
 		s.SetRadios(wire.Channel{Interface: "hf", Mode: "sparse", RateBps: 9600}, wire.Channel{
 			Interface: "vhf", Mode: "broadcast", RateBps: 64_000, LoadPercent: 90, LoadByKind: map[string]int{"files": 20, "messages": 70},
-			Backlog: 40, BacklogBytes: 9000, BacklogAgeS: 180, Overloaded: true,
-		})
+			Backlog: 40, BacklogBytes: 9000, BacklogAgeS: 180, Overloaded: true, Unmeasured: true,
+		}, wire.Channel{Interface: "uhf", Mode: "measuring", Jammed: true})
 	})
 	st.must(st.Go("#/status"))
 	st.must(st.Wait("the channels", `document.querySelector('.status-body')?.textContent.includes('vhf')`))
 	got := eval[string](st, `document.querySelector('.status-body').textContent`)
-	for _, want := range []string{"9.6 kb/s", "reaches no other node", "64 kb/s", "Messages 70%, Files 20%", "Longest wait", "overloaded"} {
+	for _, want := range []string{"9.6 kb/s", "reaches no other node", "64 kb/s", "Messages 70%, Files 20%", "Longest wait", "overloaded", "cannot be measured", "jammed"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %q", want, got)
 		}

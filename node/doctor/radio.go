@@ -42,6 +42,8 @@ func checkRadio(_ context.Context, e Env) (out []Finding) {
 	for _, c := range r.Channels {
 		switch {
 		case slices.ContainsFunc(r.Silence.Silences, func(s wire.Silence) bool { return s.Covers(c.Interface) }):
+		case c.Jammed: // it explains overload and loss too
+			out = append(out, found("channel-jammed", "interface", c.Interface))
 		case c.Mode != "sparse":
 			out = append(out, checkChannel(c, r.InCall)...)
 		case len(c.Blocked) > 0:
@@ -63,6 +65,9 @@ func checkChannel(c wire.Channel, inCall bool) (out []Finding) {
 	age := time.Duration(c.BacklogAgeS) * time.Second
 	if c.Overloaded {
 		out = append(out, found("channel-full", "interface", c.Interface, "rate", c.RateText(), "age", age.String(), "airtime", c.LoadText(), "relief", relief(c)))
+	}
+	if c.Unmeasured {
+		out = append(out, found("channel-unmeasured", "interface", c.Interface))
 	}
 	if c.Neighbours > 0 && c.LossPercent >= highLoss {
 		out = append(out, found("channel-loss", "interface", c.Interface, "loss", strconv.Itoa(c.LossPercent)))

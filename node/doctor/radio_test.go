@@ -32,6 +32,8 @@ func TestRadioFindings(t *testing.T) {
 		"rare stalls":             {radio: Radio{Stalls: 4}},
 
 		"full":            {Radio{Channels: full}, "channel-full", "3m0s old. Airtime: overhead 45 %, positions 40 %, files 5 %. Share positions less often"},
+		"jammed":          {Radio{Channels: on(wire.Channel{Jammed: true, Overloaded: true})}, "channel-jammed", "on vhf is jammed"},
+		"unmeasured":      {Radio{Channels: on(wire.Channel{Unmeasured: true})}, "channel-unmeasured", "heard on vhf"},
 		"lossy":           {Radio{Channels: on(wire.Channel{LossPercent: 40})}, "channel-loss", "vhf loses 40 %"},
 		"no broadcast":    {Radio{Channels: sparse, Contacts: 2}, "broadcast-blocked", "hf (9.6 kb/s)"},
 		"earlier release": {Radio{Channels: on(wire.Channel{Unicast: []string{"192.0.2.7"}})}, "channel-unicast-nodes", "192.0.2.7"},

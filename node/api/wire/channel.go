@@ -11,7 +11,7 @@ import (
 // A Channel is what a node has measured of a shared radio channel.
 type Channel struct {
 	Interface    string `json:"interface"`
-	Mode         string `json:"mode"` // broadcast or sparse
+	Mode         string `json:"mode"` // broadcast, sparse, or measuring while it is jammed
 	RateBps      uint64 `json:"rate_bps"`
 	Neighbours   int    `json:"neighbours"` // by broadcast
 	LoadPercent  int    `json:"load_percent"`
@@ -31,6 +31,10 @@ type Channel struct {
 	Unicast  []string `json:"unicast,omitempty"` // addresses of nodes that need a link of their own
 
 	Blocked []BlockedPath `json:"blocked,omitempty"`
+
+	KeyingMS   int64 `json:"keying_ms,omitempty"`  // airtime of each frame that does not depend on its size
+	Unmeasured bool  `json:"unmeasured,omitempty"` // neighbours are heard, but answer no measurement
+	Jammed     bool  `json:"jammed,omitempty"`     // the radios' queues are full
 }
 
 // A BlockedPath is a kind of broadcast that does not pass between this node and another one

@@ -33,13 +33,14 @@ func (rc *Receipts) ConfirmFetched(t *history.Tx, r *history.Record) {
 	if _, held := rc.epochs.Ring.Info(e); !held || !rc.Cfg.Roster.Understands(r.By(), uint64(content.KindFetched)) {
 		return
 	}
-	if rc.tallies.note(t, Note{Kind: content.KindFetched, At: envelope.Ref{Epoch: e, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}) {
+	at := envelope.Ref{Epoch: e, Slot: r.Sealed.Slot, Index: r.Sealed.Index}
+	if rc.tallies.note(t, Note{Kind: content.KindFetched, At: at, Prec: r.Prec}) {
 		return
 	}
 	rc.changeIndex(t, history.RecFetched, r, func(ranges []envelope.Range, n uint32) []envelope.Range {
 		return epochs.AddIndex(ranges[max(0, len(ranges)+1-fetchedRanges):], n)
 	})
-	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.Cfg, r.Prec), radioWait(rc.epochs, e, r.Prec)))
+	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.Cfg, r.Prec), radioWait(rc.epochs, at, r.Prec)))
 }
 
 // A ride is what waits to travel with the next receipt of an epoch.

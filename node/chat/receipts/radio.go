@@ -13,10 +13,15 @@ import (
 // There each takes a second or two of a channel that all share.
 const RadioPatience = 15 * time.Minute
 
-// radioWait is how long the receipt for a message waits for others; 0 without a packet radio.
-// It is random, or all readers of a message would answer at once.
-func radioWait(ep *epochs.Epochs, e envelope.EpochID, p bundle.Precedence) time.Duration {
-	if p >= bundle.Immediate || !ep.EpochByRadio(e) {
+// radioWait is how long the receipt for a message waits for others; 0 unless it may have to cross
+// a packet radio to reach the message's author. It is random, or all readers of a message would
+// answer at once.
+func radioWait(ep *epochs.Epochs, at envelope.Ref, p bundle.Precedence) time.Duration {
+	info, _ := ep.Ring.Info(at.Epoch)
+	if p >= bundle.Immediate || !ep.ByRadio(info.Members) || ep.Cfg.BesidePacketRadio() {
+		return 0
+	}
+	if int(at.Slot) < len(info.Members) && ep.Cfg.UserOverIP(info.Members[at.Slot].User) {
 		return 0
 	}
 	return RadioPatience - rand.N(RadioPatience/3)

@@ -99,7 +99,7 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 		rc.NoteIndex(t, name, r)
 		var wait time.Duration
 		if kind == content.TypeRead && r.Burn == 0 {
-			wait = radioWait(rc.epochs, r.Sealed.Epoch, r.Prec)
+			wait = radioWait(rc.epochs, n.At, r.Prec)
 		}
 		rc.oweWithin(t, r.Sealed.Epoch, what, wait)
 	}

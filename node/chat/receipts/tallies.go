@@ -99,7 +99,7 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 		wait = 0
 	}
 	if wait < RadioPatience {
-		wait = max(wait, radioWait(ts.below.Epochs, n.At.Epoch, n.Prec))
+		wait = max(wait, radioWait(ts.below.Epochs, n.At, n.Prec))
 	}
 	if n.Kind == content.KindFetched {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))

@@ -114,6 +114,30 @@ func TestReadReceiptsAreGatheredForARadio(t *testing.T) {
 	})
 }
 
+func TestReceiptsDoNotWaitForARadioThatNobodyNeeds(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.plugIn("ABC")
+		q.create(false, "BC")
+		q.meetFor(11 * time.Minute)
+		read := func() bool {
+			m := q.says("A", "moving")
+			q.settle()
+			q.readAll("BC")
+			q.meetFor(20 * time.Second)
+			return q.one("A").message(m.ID).State == chat.StateRead
+		}
+		if read() {
+			t.Error("receipts do not wait although the radio may be the only way")
+		}
+		a := q.one("A")
+		q.one("B").node.allOverIP.Store(true)
+		q.one("C").node.homes.Store(a.user.id, a.node.id)
+		if !read() {
+			t.Error("receipts wait although they need no radio")
+		}
+	})
+}
+
 func TestARoomOfEightByRadio(t *testing.T) {
 	inSquad(t, 8, func(t *testing.T, q *squad) {
 		q.plugIn("BCDEFGH") // its owner is on a cable

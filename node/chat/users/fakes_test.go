@@ -639,7 +639,12 @@ func (r roster) Device(id identity.DeviceID) (chat.Device, bool) {
 	return chat.Device{}, false
 }
 
-func (r roster) NodesOf(identity.UserID) []identity.NodeID { return nil }
+func (r roster) NodesOf(u identity.UserID) []identity.NodeID {
+	if id, known := r.n.homes.Load(u); known {
+		return []identity.NodeID{id.(identity.NodeID)}
+	}
+	return nil
+}
 
 func (r roster) NodeName(id identity.NodeID) string {
 	for _, n := range r.n.w.nodes {

@@ -182,6 +182,8 @@ type node struct {
 	channel    chat.Channel
 
 	packetRadio atomic.Bool
+	allOverIP   atomic.Bool
+	homes       sync.Map         // the nodes of some users, which are in contact over IP
 	waits       chat.Explanation // what Explain starts from
 	unmarked    bool
 	submitted   *[]bundle.Bundle // nil: not recorded
@@ -261,7 +263,8 @@ func (n *node) up() *node {
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
 		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
 		Policies: rulesOf{n}, Archive: &n.archive, Groups: n.groups,
-		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false },
+		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
+		NodeOverIP: func(identity.NodeID) bool { return true },
 		Channel: func() (c chat.Channel) {
 			n.change(func() { c = n.channel })
 			return c

@@ -1,7 +1,9 @@
 package monitor
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -55,5 +57,45 @@ func TestChatGoesByTheThinnestChannelInUse(t *testing.T) {
 	})
 	if want := (chat.Channel{RateBps: 64_000, Nodes: 30, Mail: 3}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestJammedAndUnmeasuredChannelsAreNamed(t *testing.T) {
+	one := make([]identity.NodeID, 1)
+	got := channelViews([]reach.Interface{
+		{Name: "starting", Mode: "measuring"},
+		{Name: "fallen", Mode: "measuring", Jammed: true},
+		{Name: "filtered", Mode: "broadcast", Unmeasured: true},
+		{Name: "shared", Mode: "broadcast"},
+		{Name: "deserted", Mode: "broadcast"},
+	}, []mesh.ChannelStatus{{Name: "shared", QueueDelay: jammedQueue, Neighbours: one}, {Name: "deserted", QueueDelay: jammedQueue}})
+	var states []string
+	for _, c := range got {
+		states = append(states, fmt.Sprint(c.Interface, " ", c.Jammed, c.Unmeasured))
+	}
+	if want := []string{"fallen true false", "filtered false true", "shared true false", "deserted false false"}; !slices.Equal(states, want) {
+		t.Errorf("got %q, want %q", states, want)
+	}
+}
+
+func TestWhoNeedsThePacketRadio(t *testing.T) {
+	a, b := identity.NodeID{1}, identity.NodeID{2}
+	linked := []mesh.Neighbour{{Peer: a, Rx: 1}, {Peer: b}}
+	radio := func(ids ...identity.NodeID) mesh.ChannelStatus {
+		return mesh.ChannelStatus{Packet: true, Neighbours: ids}
+	}
+	for name, c := range map[string]struct {
+		neighbours []mesh.Neighbour
+		channels   []mesh.ChannelStatus
+		want       bool
+	}{
+		"alone":                    {nil, []mesh.ChannelStatus{radio()}, false},
+		"all have links":           {linked, []mesh.ChannelStatus{radio(a)}, true},
+		"one has only the radio":   {linked, []mesh.ChannelStatus{radio(a, b)}, false},
+		"that one has an IP radio": {linked, []mesh.ChannelStatus{radio(a, b), {Neighbours: []identity.NodeID{b}}}, true},
+	} {
+		if got := AllOverIP(c.neighbours, c.channels); got != c.want {
+			t.Errorf("%s: AllOverIP is %v", name, got)
+		}
 	}
 }

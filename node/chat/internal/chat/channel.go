@@ -1,6 +1,11 @@
 package chat
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+)
 
 // A Channel is what the node has measured of the shared radio channel that leaves the least
 // to each node. The zero value stands for none.
@@ -13,6 +18,7 @@ type Channel struct {
 	BacklogAge time.Duration // of the oldest item that waits, of any kind
 	Backlog    int
 	Overloaded bool
+	Keying     time.Duration // airtime of each frame, however short
 
 	Load, Loss                          int // recent, in per cent
 	MessageLoad, FileLoad, PositionLoad int // parts of Load
@@ -29,6 +35,17 @@ func (c Channel) Thin() bool {
 // OnThinChannel tells whether the node shares a thin channel now, or has a packet radio.
 func (c *Config) OnThinChannel() bool {
 	return c.HasPacketRadio() || c.Channel != nil && c.Channel().Thin()
+}
+
+// BesidePacketRadio tells whether the node has a packet radio that no neighbour needs now.
+func (c *Config) BesidePacketRadio() bool {
+	return c.HasPacketRadio() && c.AllOverIP != nil && c.AllOverIP()
+}
+
+// UserOverIP tells whether a user's nodes are known, and all in contact by other means than a packet radio.
+func (c *Config) UserOverIP(u identity.UserID) bool {
+	nodes := c.Roster.NodesOf(u)
+	return c.NodeOverIP != nil && len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id identity.NodeID) bool { return !c.NodeOverIP(id) })
 }
 
 // HasPacketRadio tells whether the node has a radio without IP, working or not.

@@ -390,6 +390,10 @@ type Config struct {
 	// PacketRadio tells whether the node has a radio without IP, such as LoRa; nil: it has none.
 	// OverIP tells whether another node is in contact by other means; nil: unknown.
 	PacketRadio, OverIP func() bool
+	// AllOverIP tells whether OverIP holds and no neighbour has only a packet radio. NodeOverIP
+	// tells whether one node is in contact by other means. Nil: unknown.
+	AllOverIP  func() bool
+	NodeOverIP func(identity.NodeID) bool
 	// Unmarked keeps from relays which bundles are live positions and which are receipts.
 	Unmarked bool
 }

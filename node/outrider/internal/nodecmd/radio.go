@@ -34,8 +34,14 @@ func failingDials(s wire.Status) (names []string) {
 // radioLines describes a channel for status.
 func radioLines(c wire.Channel) []string {
 	head := cli.Clean(c.Interface) + ": " + c.RateText()
-	if c.Mode == "sparse" {
+	if c.KeyingMS > 0 {
+		head += fmt.Sprintf(", keying %d ms", c.KeyingMS)
+	}
+	switch c.Mode {
+	case "sparse":
 		return []string{head + ", broadcast reaches nobody; using links"}
+	case "measuring":
+		return []string{cli.Clean(c.Interface) + ": jammed; waiting for the queues to drain (see outrider doctor)"}
 	}
 	backlog := "none"
 	if c.Backlog > 0 {
@@ -48,6 +54,12 @@ func radioLines(c wire.Channel) []string {
 		fmt.Sprintf("%s, broadcast to %s, load %d %%, loss %d %%", head, cli.Plural(c.Neighbours, "node", "nodes"), c.LoadPercent, c.LossPercent),
 		"airtime: " + cli.Clean(c.LoadText()),
 		"backlog: " + backlog,
+	}
+	if c.Jammed {
+		lines = append(lines, "jammed: the radios' queues are full (see outrider doctor)")
+	}
+	if c.Unmeasured {
+		lines = append(lines, "unmeasured: the rate is an estimate (see outrider doctor)")
 	}
 	if len(c.Unicast) > 0 {
 		lines = append(lines, "unicast: "+cli.Clean(strings.Join(c.Unicast, ", ")))

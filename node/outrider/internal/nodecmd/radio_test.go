@@ -2,6 +2,7 @@ package nodecmd
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"outrider/node/api/wire"
@@ -28,5 +29,19 @@ func TestStatusNamesNodesThatAreHeardWithoutALink(t *testing.T) {
 	got := contactLine(wire.Status{Banner: wire.Banner{State: "alone"}, FailingDials: []wire.NamedNode{{Name: "bravo"}}})
 	if got != "none; heard, but no link comes up: bravo (see outrider doctor)" {
 		t.Error(got)
+	}
+}
+
+func TestStatusNamesTheStateOfAChannel(t *testing.T) {
+	for want, c := range map[string]wire.Channel{
+		"vhf: jammed; waiting":         {Mode: "measuring", RateBps: 1e8, Jammed: true},
+		"jammed: the radios' queues":   {Mode: "broadcast", Jammed: true},
+		"unmeasured: the rate":         {Mode: "broadcast", Unmeasured: true},
+		"vhf: 6.5 kb/s, keying 300 ms": {Mode: "broadcast", RateBps: 6500, KeyingMS: 300},
+	} {
+		c.Interface = "vhf"
+		if got := strings.Join(radioLines(c), "\n"); !strings.Contains(got, want) {
+			t.Errorf("no %q in %q", want, got)
+		}
 	}
 }

@@ -30,6 +30,14 @@ func TestPositionsTakeAQuarterAtMost(t *testing.T) {
 	}
 }
 
+func TestPositionsPayForKeying(t *testing.T) {
+	var p Positions
+	c := chat.Channel{RateBps: 36_000, Nodes: 8, Keying: 300 * time.Millisecond}
+	if keyed := 8 * c.Keying; p.Interval(c) < 4*keyed {
+		t.Errorf("eight positions key for %v, and go every %v", keyed, p.Interval(c))
+	}
+}
+
 func TestPositionsGiveWayToMailButNotToFiles(t *testing.T) {
 	var p Positions
 	c := chat.Channel{RateBps: 9600, Nodes: 8}

@@ -74,5 +74,5 @@ func (p *Positions) interval(c chat.Channel) time.Duration {
 	if p.busy {
 		percent = busyPercent
 	}
-	return min(period(c, positionBytes*c.Nodes*max(1, len(p.tracks)), percent), chat.MaxLiveEvery)
+	return min(period(c, cost(c, positionBytes)*c.Nodes*max(1, len(p.tracks)), percent), chat.MaxLiveEvery)
 }

@@ -25,6 +25,12 @@ const (
 	maxRelays = 3
 )
 
+// cost is the bytes that a bundle is charged. On a radio that takes long to key, that is at least
+// the keying of its frame and of the repairs.
+func cost(c chat.Channel, bytes int) int {
+	return max(bytes, int(c.Keying.Seconds()*float64(c.RateBps)/8*3/2))
+}
+
 // period is how often bytes can be sent within a share of a channel.
 func period(c chat.Channel, bytes, percent int) time.Duration {
 	return time.Duration(float64(bytes) * 8 * 100 / float64(percent) / float64(c.RateBps) * float64(time.Second))
@@ -40,7 +46,7 @@ type Receipts struct {
 // in range are taken to be behind relays.
 func pause(c chat.Channel, devices, bytes int) time.Duration {
 	senders := max(c.Nodes, min(devices, maxRelays*c.Nodes))
-	return min(period(c, bytes*senders*senders/c.Nodes, receiptPercent), maxPause)
+	return min(period(c, cost(c, bytes)*senders*senders/c.Nodes, receiptPercent), maxPause)
 }
 
 // Ready tells whether receipts that are due in a conversation of so many devices go now.

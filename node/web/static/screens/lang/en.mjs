@@ -229,6 +229,8 @@ export default {
   'status.backlog': 'Backlog',
   'status.backlog_age': 'Longest wait',
   'status.overloaded': 'The channel is overloaded: messages are delayed. Send less, and share positions less often.',
+  'status.jammed': 'The channel is jammed: even urgent messages are delayed.',
+  'status.unmeasured': 'The rate cannot be measured. This link is used as a slow radio.',
   'status.sparse': 'Broadcast reaches no other node.',
   'status.failing_dials': 'Heard, but no link',
   'status.kind.urgent': 'Urgent traffic',
