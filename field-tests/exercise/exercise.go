@@ -44,6 +44,12 @@ type Plan struct {
 	Work   time.Duration
 	// TextEvery replaces the 20 to 30 s between texts, for a short run.
 	TextEvery time.Duration
+	// FlashEvery replaces the minute between FLASH messages.
+	FlashEvery time.Duration
+	// Alarm makes the first message after power-on a FLASH.
+	Alarm bool
+	// Rest, if set, is how long nobody writes after the work. Its second half is measured.
+	Rest time.Duration
 	// Narrate, if set, is told what happens, from several goroutines. The work then
 	// begins when all have the first text, and ends when all have the last.
 	Narrate func(who, format string, args ...any)
@@ -102,8 +108,9 @@ func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
 	r.work()
 	air = f.Airtime() - air
 	r.mark("drain")
-	until(ctx, 90*time.Second, func() bool { return r.missing() == 0 })
+	until(ctx, max(90*time.Second, p.Rest), func() bool { return r.missing() == 0 })
 	res = r.result(air)
+	res.RestPercent = r.rest()
 	if err := r.narrateChannel(); err != nil {
 		return res, err
 	}
@@ -113,6 +120,18 @@ func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
 	until(ctx, 150*time.Second, func() bool { return r.missing() == 0 })
 	res.Lost = r.missing()
 	return res, ctx.Err()
+}
+
+// rest ends the positions, and returns the per cent of airtime that the nodes still use after a while.
+func (r *run) rest() float64 {
+	if r.Rest == 0 {
+		return 0
+	}
+	r.mark("rest")
+	pause(r.ctx, r.Rest/2)
+	before := r.field.Airtime()
+	pause(r.ctx, r.Rest/2)
+	return 100 * (r.field.Airtime() - before).Seconds() / (r.Rest / 2).Seconds()
 }
 
 func (r *run) unit() []*member { return r.members[:r.Nodes] }

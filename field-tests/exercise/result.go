@@ -37,12 +37,13 @@ func (d Delays) Arrived() int {
 	return n
 }
 
-// A Result is taken at most 90 s after the work.
+// A Result is taken at most 90 s after the work, or Plan.Rest if that is longer.
 type Result struct {
 	Text, Flash, Photo, PositionAge Delays
 	FirstText                       time.Duration // from power-on until all have it
 	Newcomer                        time.Duration // from joining to the first text read
 	AirPercent                      float64       // during the work
+	RestPercent                     float64       // of airtime while nobody writes
 	FalseTicks                      int
 	Leaked                          int // texts of the remover that the removed member read
 	Lost                            int // deliveries still missing after a return to the wire

@@ -107,7 +107,7 @@ func (r *run) work() {
 	for at := r.Work / 72; at < r.Work; at += cmp.Or(r.TextEvery, time.Duration(20_000+r.draw(10_000))*time.Millisecond) {
 		writeAt(at, "text")
 	}
-	for at := r.Work / 9; at < r.Work; at += time.Minute {
+	for at := r.Work / 9; at < r.Work; at += cmp.Or(r.FlashEvery, time.Minute) {
 		writeAt(at, "flash")
 	}
 	if r.Events {
@@ -167,8 +167,8 @@ func (r *run) write(kind string, by *member) error {
 	for len(text) < 80 {
 		text += " " + words[r.draw(len(words))]
 	}
-	if kind == "flash" {
-		precedence = kind
+	if kind == "flash" || kind == "first" && r.Alarm {
+		precedence = "flash"
 	}
 	m := message{kind: kind, key: text[:79] + ".", by: by, at: time.Now()}
 	if err := by.do(r.ctx, "POST", "messages", object{"in": r.room, "text": m.key, "precedence": precedence}, &m); err != nil {
@@ -232,7 +232,7 @@ func (r *run) patrol(m *member) error {
 	}
 	defer device.close()
 	start := r.when("work")
-	for first := true; first || pause(r.ctx, 5*time.Second); first = false {
+	for first := true; first || pause(r.ctx, 5*time.Second) && r.when("rest").IsZero(); first = false {
 		m.read(r.ctx)
 		seen, err := device.exchange(r.ctx, 48+time.Since(start).Seconds()/1e5) // the latitude tells the time
 		if err != nil && (m.node != rebooted || r.when("off").IsZero()) && m.node < len(r.stayers()) {

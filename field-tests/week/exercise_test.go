@@ -44,6 +44,21 @@ func TestExercise(t *testing.T) {
 }
 
 func playExercise(t *testing.T, row exercise.Row) {
+	if os.Getenv("WEEK_SEED") != "" {
+		row.Seed = number(t, "WEEK_SEED")
+	}
+	result, collisions := playPlan(t, row.Plan)
+	fmt.Printf("%s: %v; %d collisions\n", row.Name, result, collisions)
+	if row.Collisions != (collisions > 0) {
+		t.Error("collisions are not as planned")
+	}
+	if err := row.Check(result); err != nil {
+		t.Error(err)
+	}
+}
+
+// playPlan plays an exercise in virtual time.
+func playPlan(t *testing.T, p exercise.Plan) (result exercise.Result, collisions int) {
 	home.SealAtFloor()
 	dir, a := scratch(t), newRealTimePool()
 	defer a.close()
@@ -51,26 +66,20 @@ func playExercise(t *testing.T, row exercise.Row) {
 	if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "error"))); err != nil {
 		t.Fatal(err)
 	}
-	if os.Getenv("WEEK_SEED") != "" {
-		row.Seed = number(t, "WEEK_SEED")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
-		s, err := newSquad(t.Context(), dir, row.Plan, a, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+		s, err := newSquad(t.Context(), dir, p, a, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
 		if err != nil {
 			t.Fatal(err)
 		}
-		result, err := exercise.Run(t.Context(), row.Plan, s)
+		result, err = exercise.Run(t.Context(), p, s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, collisions := s.channel.Counters()
-		fmt.Printf("%s: %v; %d collisions\n", row.Name, result, collisions)
-		if row.Collisions != (collisions > 0) {
-			t.Error("collisions are not as planned")
-		}
-		if err := row.Check(result); err != nil {
-			t.Error(err)
-		}
+		_, collisions = s.channel.Counters()
 	})
+	if t.Failed() {
+		t.FailNow()
+	}
+	return result, collisions
 }

@@ -1,0 +1,95 @@
+package week
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"outrider/field-tests/exercise"
+)
+
+// A drawnRadio is a unit on one radio channel, with work that fits a third of its capacity.
+type drawnRadio struct {
+	exercise.Plan
+	frame time.Duration // the airtime of a short message
+	hops  int           // between the ends of the unit
+}
+
+// drawRadio draws a thin radio. Seed 0 is the slowest one, with five nodes that all hear each other.
+func drawRadio(seed uint64) drawnRadio {
+	r := rand.New(rand.NewPCG(seed, 51))
+	p := exercise.Plan{Nodes: 3 + r.IntN(4), Seed: seed, Alarm: true}
+	p.Bps = 2400 << r.IntN(9)
+	p.Keying = []time.Duration{0, 20, 100, 300}[r.IntN(4)] * time.Millisecond
+	p.Loss = float64(r.IntN(4)) / 10
+	p.Collisions = r.IntN(3) == 0
+	if r.IntN(3) == 0 {
+		p.Range = (p.Nodes + 1) / 2
+	}
+	if seed == 0 {
+		p.Radio, p.Nodes, p.Range = exercise.Radio{Bps: 2400, Keying: 300 * time.Millisecond, Loss: .1}, 5, 0
+	}
+	d := drawnRadio{Plan: p, frame: p.Keying + 500*8*time.Second/time.Duration(p.Bps), hops: 1}
+	if p.Range > 0 && p.Range < p.Nodes-1 {
+		d.hops = 2
+	}
+	// Positions take up to a quarter. A message is sent up to three times, and a FLASH is answered by all.
+	d.TextEvery = max(25*time.Second, time.Duration(50*d.hops)*d.frame)
+	d.FlashEvery = 2 * d.TextEvery
+	d.Idle, d.Work, d.Rest = 3*d.TextEvery, 6*d.TextEvery, 12*d.TextEvery
+	return d
+}
+
+func (d drawnRadio) String() string {
+	return fmt.Sprintf("%d nodes, %d hops, %d bit/s, keying %v, loss %v, collisions %t", d.Nodes, d.hops, d.Bps, d.Keying, d.Loss, d.Collisions)
+}
+
+// TestRadioSeeds switches whole nodes on together, on radios that seeds draw. RADIO_FIRST and
+// RADIO_SEEDS choose the seeds. Each has a process of its own, for the reasons of apartFrom.
+func TestRadioSeeds(t *testing.T) {
+	if os.Getenv("RADIO_SEED") != "" {
+		playRadio(t, drawRadio(number(t, "RADIO_SEED")))
+		return
+	}
+	t.Parallel()
+	first, count := uint64(0), uint64(4)
+	if os.Getenv("RADIO_FIRST") != "" {
+		first = number(t, "RADIO_FIRST")
+	}
+	if os.Getenv("RADIO_SEEDS") != "" {
+		count = number(t, "RADIO_SEEDS")
+	}
+	for seed := first; seed < first+count; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			cmd := exec.Command(os.Args[0], "-test.run=^TestRadioSeeds$")
+			cmd.Env = append(os.Environ(), "GOGC=400", fmt.Sprint("RADIO_SEED=", seed))
+			out, err := cmd.CombinedOutput()
+			t.Log(strings.TrimSpace(string(out)))
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func playRadio(t *testing.T, d drawnRadio) {
+	result, _ := playPlan(t, d.Plan)
+	fmt.Printf("%v: %v; at rest %.1f %%; FLASH median %v, frame %v\n", d, result, result.RestPercent, result.Flash.Percentile(50), d.frame)
+	if err := result.Check(100); err != nil {
+		t.Error(err)
+	}
+	if result.FirstText == exercise.Never {
+		t.Error("the first FLASH has not arrived")
+	}
+	if most := time.Second + time.Duration(10*d.hops)*d.frame; result.Flash.Percentile(50) > most {
+		t.Errorf("the median FLASH takes over %v", most)
+	}
+	if result.RestPercent > 20 {
+		t.Error("the channel is not quiet again")
+	}
+}
