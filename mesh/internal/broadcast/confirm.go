@@ -98,9 +98,10 @@ func (c *confirmations) add(f *followUp) {
 	c.open = append(c.open[max(0, len(c.open)+1-maxFollowUps):], f)
 }
 
-// follow starts to wait for the targets of a push.
+// follow starts to wait for the targets of a push. After a push for anybody, Retry chooses among
+// the neighbours that there are by then.
 func (e *Engine) follow(now Time, it Item, targets []Name) {
-	if it.Confirm && it.Queue == Urgent {
+	if it.Confirm && it.Queue == Urgent && !slices.Contains(targets, anybody) {
 		e.confirms.add(&followUp{Item: it, waiting: slices.Clone(targets), due: now + e.attemptPause(0)})
 	}
 }

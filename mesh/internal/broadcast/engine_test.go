@@ -215,6 +215,20 @@ func TestAnUrgentMessageDoesNotWaitForNeighbours(t *testing.T) {
 	w.await(10*sec, before.Key, after.Key)
 }
 
+func TestARetryReachesANeighbourThatCameAfterThePush(t *testing.T) {
+	w := newWorld(t, radio{nodes: 2, bps: 32000}, 1)
+	w.apart = func(int, int) bool { return true }
+	s, it := w.all[0], w.invent(1, Urgent, 330)
+	it.Own, it.Confirm, s.got[1] = true, true, 0
+	s.Add(0, it)
+	w.run(5 * sec)
+	w.apart, w.deaf = nil, func(from, _ int) bool { return from == 0 }
+	w.run(15 * sec)
+	s.Retry(w.now, it.Key, false)
+	s.poll()
+	w.await(10*sec, it.Key)
+}
+
 // A holder's next symbols may be ones that the receiver has: it has restarted, or relays
 // have used up the code. The one that is missing can be a hundred requests away.
 func TestRepairGetsPastKnownSymbols(t *testing.T) {
