@@ -265,14 +265,15 @@ func evaluate[T any](p *Page, expression string, how ...chromedp.EvaluateOption)
 }
 
 // Wait waits until a JavaScript condition is true, for at most Patience. The error names the
-// condition as what, and includes the text on the screen.
+// condition as what, and includes the text on the screen. A document that is still being parsed
+// meets no condition: what follows the awaited element would be missing.
 func (p *Page) Wait(what, condition string) error { return p.wait(what, condition) }
 
 func (p *Page) wait(what, condition string, how ...chromedp.EvaluateOption) error {
 	ctx, cancel := context.WithTimeout(p.ctx, Patience)
 	defer cancel()
 	err := wait.Poll(ctx, what, func() (bool, error) {
-		ok, err := evaluate[bool](p, `(async () => Boolean(await (`+condition+`)))()`, how...)
+		ok, err := evaluate[bool](p, `(async () => document.readyState !== 'loading' && Boolean(await (`+condition+`)))()`, how...)
 		return ok && err == nil, err
 	})
 	if err == nil || p.ctx.Err() != nil {

@@ -78,7 +78,7 @@ func newHandset(t *testing.T, ca []byte) handset {
 func (h handset) open(address, selector string) {
 	h.TB.Helper()
 	rig.Eval[bool](h.Screen, `window.left = true, setTimeout(() => location.assign(`+strconv.Quote(address)+`)), true`)
-	h.Must(h.Wait(selector, `!window.left && document.readyState !== 'loading' && !!document.querySelector(`+strconv.Quote(selector)+`)`))
+	h.Must(h.Wait(selector, `!window.left && !!document.querySelector(`+strconv.Quote(selector)+`)`))
 }
 
 // submit fills pairs of field and text, and submits the form.
