@@ -95,9 +95,10 @@ gate: go
 	$(MAKE) -s -j setup programs SCOPE=gate && \
 	SHORT=-short FUZZ= bash .ci/stages 'stories' 'fmt vet page repo released staticcheck' && exit $$tested
 
+# The browsers come last, when the background has least to do.
 test-all: go
 	@rm -rf bin/logs && $(MAKE) -s -j setup programs
-	@bash .ci/stages 'unit processes+browser realtime weeks+debian race boards' 'fmt vet page repo released staticcheck artifacts fips sim' attack
+	@bash .ci/stages 'race boards unit weeks+debian realtime processes+browser' 'fmt sim fips artifacts vet page released staticcheck repo' attack
 
 field-short: test-all
 
