@@ -6,11 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
 	"outrider/mesh/internal/frameauth"
-	"outrider/mesh/internal/step"
 )
 
 // A channelDriver joins medium, authentication and engine in one goroutine.
@@ -122,45 +120,6 @@ func (d *channelDriver) fail(err error) {
 
 func (d *channelDriver) recheck() { d.fail(d.auth.Recheck(d.now())) }
 
-// apply brings the engine up to date with the machine.
-func (d *channelDriver) apply(n step.ChannelUpdate) {
-	now := d.now()
-	if n.Reset {
-		d.started = true
-		d.recheck()
-		all := slices.Clone(n.All) // all channels get the same
-		for i, it := range all {
-			all[i] = d.ranked(it)
-		}
-		d.engine.Reset(now, all)
-	}
-	for _, c := range n.Changes {
-		if c.Purged {
-			d.engine.Purged(now, c.Key)
-		}
-		if c.Offered {
-			d.engine.Add(now, d.ranked(c.Item))
-		} else {
-			d.engine.Remove(now, c.Key)
-		}
-	}
-	for _, r := range n.Rechecks {
-		if r.Cause != RecheckReconnected && r.Precedence >= bundle.Immediate { // digests find what a new neighbour lacks
-			d.engine.Retry(now, r.Key, d.fallback != nil && len(d.fallback.Missing()) > 0)
-		}
-	}
-	if n.Reset || n.Pieces {
-		d.refetch = min(d.refetch, now+20*time.Millisecond)
-	}
-}
-
-func (d *channelDriver) ranked(it broadcast.Item) broadcast.Item {
-	if d.packet != nil {
-		return shortFirst(it)
-	}
-	return it
-}
-
 func (d *channelDriver) receive(f heardFrame) {
 	d.fail(f.err)
 	if d.err != nil {
@@ -190,21 +149,6 @@ func (d *channelDriver) receive(f heardFrame) {
 		d.engine.Forget(name)
 	}
 	d.host.replaced = nil
-}
-
-// refresh tells the engine what to fetch, and on a packet radio what to offer and to whom.
-func (d *channelDriver) refresh() {
-	var only map[broadcast.Key]bool
-	d.refetch = d.now() + refetchPeriod
-	if d.packet != nil {
-		d.cover()
-		d.engine.SetOffers(d.now(), d.packet.offers(d.engine.Large()))
-		only = d.packet.confirmed
-	}
-	pieces, kept, archive := d.host.missing(only)
-	d.engine.SetArchive(archive)
-	d.engine.Fetch(d.now(), broadcast.File, pieces)
-	d.engine.Fetch(d.now(), broadcast.Kept, kept)
 }
 
 func (d *channelDriver) cover() {
