@@ -17,6 +17,10 @@ import (
 // A broadcast channel decides by itself what goes on the air. The machine tells it what is
 // on disk, and stores what it hears under the same rules as what comes over a link.
 
+// cheapFile is the airtime, in seconds, up to which every node on a channel carries a file.
+// Further hearers cost almost nothing, and each may be the one that meets the recipient.
+const cheapFile = 120
+
 // The inputs from channels.
 type (
 	// channelsChanged counts a channel that opens or closes.
@@ -29,7 +33,8 @@ type (
 		from  identity.NodeID
 		head  frame.Head
 		token Token
-		cheap bool // it names a file that takes little airtime
+		rate  int64 // of the channel, in bytes per second
+		spare bool  // its file has no reader behind the channel
 	}
 	channelCustody struct {
 		by    identity.NodeID
@@ -144,6 +149,7 @@ func (m *Machine) fromChannel(in Input) {
 			m.files.Relay(in.key)
 		}
 	case channelPiece:
+		m.files.HeardOnChannel(in.Root, in.rate)
 		m.files.StorePiece(in.Piece, in.from, in.sole, in.token)
 	case channelCustody:
 		if e := byKey(m.idx, in.key); e != nil && e.State == index.Held && e.Is(index.FlagOwn) {
@@ -176,8 +182,14 @@ func (m *Machine) heardBundle(in channelBundle) {
 	h := in.head
 	a := &custody.Arrival{Head: h, Token: in.token, Link: custody.NoLink, Peer: m.links.PeerOf(in.from)}
 	a.Head.Hop.Budget = 0
-	gateway := m.links.NumReady() > 0
-	a.Replica = !m.env.Config.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap && h.Hop.Budget > 0 || gateway))
+	linked := m.links.NumReady() > 0
+	replica := routing.ScopeOf(h.Header, h.Size, false) == routing.Spray
+	if h.Blob != nil { // its replicas download the file
+		m.files.HeardOnChannel(h.Blob.Root, in.rate)
+		cheap := h.Blob.Length <= uint64(in.rate)*cheapFile
+		replica = !in.spare && (cheap && h.Hop.Budget > 0 || linked)
+	}
+	a.Replica = replica && !m.env.Config.Opsec
 	switch {
 	case a.Peer == nil:
 		m.env.Drop(DropShare)
@@ -199,6 +211,7 @@ type channelPiece struct {
 	files.Piece
 	from  identity.NodeID
 	sole  bool
+	rate  int64 // of the channel, in bytes per second
 	token Token
 }
 

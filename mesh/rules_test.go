@@ -17,7 +17,7 @@ func TestMachineIsPure(t *testing.T) {
 	for _, dir := range []string{
 		".", "routing", "reconcile", "swarm", "steer",
 		"internal/frame", "internal/step", "internal/link", "internal/index", "internal/watch", "internal/outbox",
-		"internal/files", "internal/router", "internal/custody", "internal/transfer", "internal/reconciler",
+		"internal/files", "internal/router", "internal/custody", "internal/transfer", "internal/reconciler", "internal/crossing",
 	} {
 		files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(files) == 0 {

@@ -15,10 +15,6 @@ import (
 	"outrider/mesh/internal/index"
 )
 
-// cheapFile is the airtime, in seconds, up to which every node on a channel carries a file.
-// Further hearers cost almost nothing, and each may be the one that meets the recipient.
-const cheapFile = 120
-
 // A channelHost is the agent as a broadcast engine sees it. It runs on the channel's
 // goroutine, so that reading from disk never holds up the machine.
 type channelHost struct {
@@ -32,6 +28,7 @@ type channelHost struct {
 	neighbours []identity.NodeID // the same, sorted; replaced, never changed
 	replaced   []broadcast.Name  // earlier runs of nodes that have restarted
 	unproven   []earlyLeaf
+	bridge     bridge
 }
 
 // An earlyLeaf has arrived before its proof.
@@ -84,11 +81,15 @@ func (h *channelHost) isEarly(key broadcast.Key) bool {
 }
 
 func (h *channelHost) Wants(key broadcast.Key, class broadcast.Class) (wanted bool) {
+	if h.bridge.queue.Named(key) {
+		h.shell.onChannels((*channelDriver).cross) // a host must not call its engine
+		return false
+	}
 	h.shell.look(func(m *Machine, now Time) {
 		if class != broadcast.File {
 			wanted = m.wantsBundle(key, class)
 		} else {
-			wanted = m.files.WantsPiece(key, now)
+			wanted = m.files.WantsPiece(key, h.rate, now)
 		}
 	})
 	return wanted && !h.isEarly(key)
@@ -102,7 +103,7 @@ func (h *channelHost) missing(only map[broadcast.Key]bool) (pieces, kept []broad
 		h.deliverPiece(l)
 	}
 	h.shell.look(func(m *Machine, now Time) {
-		pieces = m.files.MissingPieces(now, only)
+		pieces = m.files.MissingPieces(now, h.rate, only)
 		kept = m.missingKept()
 		archive = m.tags.HasArchive()
 	})
@@ -136,11 +137,22 @@ func (h *channelHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.
 		return broadcast.Content{}, false
 	}
 	b.Hop = b.Hop.Next(0)
-	if e := h.entry(key); b.Header.Kind == bundle.KindBlob && (b.Hop.Age < 20 || e.Is(index.FlagOwn) && e.Replicas < 2) {
-		b.Hop.Budget = 1 // asks for carriers; a latecomer would have the file sent again for itself alone
+	if b.Header.Kind == bundle.KindBlob && h.asksForCarriers(key, b) {
+		b.Hop.Budget = 1
 	}
 	raw := b.Append(nil)
 	return broadcast.Content{Note: raw[1 : 1+raw[0]], Body: raw[1+raw[0]:]}, true
+}
+
+// asksForCarriers reports whether all hearers should carry the file of a bundle. A latecomer would
+// have the file sent again for itself alone. A node that does not carry the file itself asks nobody:
+// it would have to fetch the file over a channel that was judged too slow.
+func (h *channelHost) asksForCarriers(key broadcast.Key, b bundle.Bundle) bool {
+	var fetched bool
+	h.shell.look(func(m *Machine, _ Time) { fetched = m.files.Fetches(m.idx.Lookup(uint64(key))) })
+	e := h.entry(key)
+	fresh := b.Hop.Age < 20 || e.Is(index.FlagOwn) && e.Replicas < 2
+	return fresh && fetched && !h.unneeded(b)
 }
 
 func (h *channelHost) bundle(key broadcast.Key) (bundle.Bundle, bool) {
@@ -165,7 +177,7 @@ func (h *channelHost) loadPiece(key broadcast.Key) (c broadcast.Content, ok bool
 
 func (h *channelHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key, class broadcast.Class, c broadcast.Content) bool {
 	if class == broadcast.File {
-		return h.deliverPiece(earlyLeaf{channelPiece{from: h.node(from), sole: sole}, key, bytes.Clone(c.Body)})
+		return h.deliverPiece(earlyLeaf{channelPiece{from: h.node(from), sole: sole, rate: h.rate}, key, bytes.Clone(c.Body)})
 	}
 	b, err := bundle.Parse(slices.Concat([]byte{byte(len(c.Note))}, c.Note, c.Body))
 	return err == nil && h.deliverBundle(from, key, b)
@@ -179,7 +191,8 @@ func (h *channelHost) deliverBundle(from broadcast.Name, key broadcast.Key, b bu
 	if !matches {
 		return false
 	}
-	in := channelBundle{from: h.node(from), head: head, cheap: head.Blob != nil && head.Blob.Length <= uint64(h.rate)*cheapFile}
+	in := channelBundle{from: h.node(from), head: head, rate: h.rate, spare: head.Blob != nil && h.unneeded(b)}
+	h.bridge.received(key)
 	var err error
 	if in.token, err = h.intake(b.Payload); err == nil {
 		h.shell.post(in)

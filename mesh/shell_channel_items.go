@@ -6,6 +6,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/internal/broadcast"
+	"outrider/mesh/internal/crossing"
 	"outrider/mesh/internal/step"
 )
 
@@ -20,24 +21,40 @@ func (d *channelDriver) apply(n step.ChannelUpdate) {
 			all[i] = d.ranked(it)
 		}
 		d.engine.Reset(now, all)
+		d.host.bridge.queue = crossing.Queue{}
 	}
-	for _, c := range n.Changes {
-		if c.Purged {
-			d.engine.Purged(now, c.Key)
-		}
-		if c.Offered {
-			d.engine.Add(now, d.ranked(c.Item))
-		} else {
-			d.engine.Remove(now, c.Key)
-		}
-	}
+	d.change(now, n.Changes)
 	for _, r := range n.Rechecks {
+		if r.Cause == RecheckForced {
+			d.host.bridge.queue.Named(r.Key)
+		}
 		if r.Cause != RecheckReconnected && r.Precedence >= bundle.Immediate { // digests find what a new neighbour lacks
 			d.engine.Retry(now, r.Key, d.fallback != nil && len(d.fallback.Missing()) > 0)
 		}
 	}
 	if n.Reset || n.Pieces {
 		d.refetch = min(d.refetch, now+20*time.Millisecond)
+	}
+	d.cross()
+}
+
+// change applies the changes of one step. Removals come last, so that a position can take over
+// the place in the queue of the one that it replaces.
+func (d *channelDriver) change(now time.Duration, changes []step.ChannelChange) {
+	queue := &d.host.bridge.queue
+	for _, c := range changes {
+		if c.Purged {
+			queue.Purged(c.Key)
+			d.engine.Purged(now, c.Key)
+		}
+		if c.Offered {
+			d.offer(now, c.Item)
+		}
+	}
+	for _, c := range changes {
+		if !c.Offered && queue.Remove(c.Key) {
+			d.engine.Remove(now, c.Key)
+		}
 	}
 }
 
@@ -61,4 +78,5 @@ func (d *channelDriver) refresh() {
 	d.engine.SetArchive(archive)
 	d.engine.Fetch(d.now(), broadcast.File, pieces)
 	d.engine.Fetch(d.now(), broadcast.Kept, kept)
+	d.cross()
 }

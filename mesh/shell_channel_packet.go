@@ -76,7 +76,7 @@ func (h *packetHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.C
 	if !ok {
 		return broadcast.Content{}, false
 	}
-	return broadcast.Content{Note: shortform.Hop(b.Hop.Next(0)), Body: shortform.Body(b)}, true
+	return broadcast.Content{Note: shortform.Hop(b.Hop.Next(0).WithHint(nil)), Body: shortform.Body(b)}, true
 }
 
 func (h *packetHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key, class broadcast.Class, c broadcast.Content) bool {

@@ -6,4 +6,6 @@ import "outrider/mesh/identity"
 func HeardOnChannel(id identity.NodeID) Input { return channelContact{peer: id, up: true} }
 
 // FetchesByChannel reports whether the node would ask a shared channel for pieces of a file.
-func (m *Machine) FetchesByChannel(now Time) bool { return len(m.files.MissingPieces(now, nil)) > 0 }
+func (m *Machine) FetchesByChannel(now Time) bool {
+	return len(m.files.MissingPieces(now, 8000, nil)) > 0
+}

@@ -53,6 +53,7 @@ func (h Hop) Append(dst []byte) []byte {
 // reflection (RFC 8949, section 3).
 const (
 	cborUint8 = 24   // then one byte; the next three values announce 2, 4 and 8
+	cborBytes = 0x40 // plus the length, coded as an integer is
 	cborArray = 0x80 // plus the number of fields, below 24
 )
 

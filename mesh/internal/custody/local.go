@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/routing"
 )
 
-// SubmitOptions are local choices for a submitted bundle. They are not transmitted.
+// SubmitOptions are local choices for a submitted bundle. Only Witnesses are transmitted.
 type SubmitOptions struct {
 	Budget uint8 // replica budget of a sprayed bundle, 0 for the default of its size
 	Urgent bool  // a revocation or configuration: goes right behind FLASH
@@ -19,6 +19,9 @@ type SubmitOptions struct {
 	// NoReceipt marks a message that nobody confirms, such as an announcement. It is not
 	// rechecked (see step.Recheck), and only comparing sets repairs its loss.
 	NoReceipt bool
+	// Witnesses name the channels that have no reader behind them, each by one of its nodes.
+	// Bridges treat the bundle as a spare copy there. They count only below IMMEDIATE.
+	Witnesses []routing.Witness
 }
 
 // Submit stores a bundle made on this node, and replies to its request.
@@ -40,6 +43,9 @@ func (cu *Custodian) Submit(a *Arrival) {
 		if !cu.env.Config.Opsec {
 			a.Head.Hop.Budget = cu.router.Budget(a.Head.Blob.Length)
 		}
+	}
+	if len(a.Options.Witnesses) > 0 && routing.TakesHint(a.Head.Header) && !cu.env.Config.Opsec {
+		a.Head.Hop = a.Head.Hop.WithHint(routing.Hint(cu.env.Config.Salt, a.Head.Header, a.Options.Witnesses))
 	}
 	cu.Accept(a)
 }

@@ -49,6 +49,7 @@ type Table struct {
 	rules   steer.Book
 	minute  int    // of the day, in UTC
 	space   *Space // of the store; nil until it has refused a leaf, or if it does not measure
+	offers  offers
 	perLink [link.Max]*linkState
 }
 
