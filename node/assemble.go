@@ -8,6 +8,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
+	"outrider/mesh/routing"
 	"outrider/node/admin"
 	"outrider/node/calls"
 	"outrider/node/chat"
@@ -103,6 +104,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() }, Gateway: func() chat.Gateway { return n.coreAccess().Best() },
 		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Now, Log: n.log,
+		Witnesses: func(readers []identity.NodeID) []routing.Witness { return n.unit.Witnesses(readers) },
 	})
 	n.store.Blobs().OnDamage(n.post.LeavesLost)
 	n.revocations = &trust.Revocations{Roster: n.roster, Agent: n.agent, Reach: n.reach}

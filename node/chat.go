@@ -31,6 +31,7 @@ func (n *member) chatConfig() chat.Config {
 		NodeOverIP: func(id identity.NodeID) bool {
 			return monitor.NodesOverIP(n.agent.Neighbours(), n.agent.Channels())[id]
 		},
+		SlowestHop:  func(to []identity.NodeID) (identity.NodeID, uint64) { return n.unit.Map().Slowest(to) },
 		CallAddress: calls.Address(n.cfg), PacketRadio: n.radios.Any, OverIP: func() bool { return monitor.OverIP(n.agent.Neighbours(), n.agent.Channels()) },
 	}
 }

@@ -129,8 +129,25 @@ func (n *member) newGateways() *gateway.Service {
 		Key: n.home.Key(), Preset: n.root.Preset(), Agent: n.agent, Trust: n.neighbours(), Secrets: n.roster.Secrets, Roster: n.roster.Changed,
 		Member:  func(id identity.NodeID) bool { _, ok := n.roster.Node(id); return ok },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
-		Now:     n.clock.Now, Wake: n.reach.News, Log: n.log,
+		OnLinks: n.onLinks, Now: n.clock.Now, Wake: n.reach.News, Log: n.log,
 	})
+}
+
+// onLinks lists the nodes that mail reaches over links: the linked ones, and the members of the
+// LAN, to which those pass it on.
+func (n *member) onLinks() (nodes []identity.NodeID) {
+	failing := n.reach.FailingDials()
+	for _, m := range n.near.Members() {
+		if !slices.Contains(failing, m.ID) {
+			nodes = append(nodes, m.ID)
+		}
+	}
+	for _, nb := range n.agent.Neighbours() {
+		if nb.Link != 0 && nb.Peer != uplink.CoreNode && nb.Addr != mesh.StickAddr {
+			nodes = append(nodes, nb.Peer)
+		}
+	}
+	return nodes
 }
 
 func (n *member) coreAccess() uplink.Access {

@@ -15,6 +15,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/mesh/routing"
 	"outrider/node/chat"
 	"outrider/node/internal/status"
 )
@@ -52,6 +53,8 @@ type Deps struct {
 	// Radios are the packet radios, and Silence tells when radio silence ends. Both may be nil.
 	Radios  Radios
 	Silence func() (ends time.Time, all bool)
+	// Witnesses returns mesh.SubmitOptions.Witnesses for the recipients' nodes. It may be nil.
+	Witnesses func(readers []identity.NodeID) []routing.Witness
 }
 
 // A Post implements chat.Agent on top of the mesh agent, and passes the agent's events to chat.
@@ -80,7 +83,11 @@ func New(d Deps) *Post {
 
 // Submit implements chat.Agent. It queues a bundle for delivery; readers are the recipients' nodes.
 func (p *Post) Submit(ctx context.Context, b bundle.Bundle, readers []identity.NodeID) error {
-	err := p.d.Agent.Submit(ctx, b, mesh.SubmitOptions{Near: readers})
+	o := mesh.SubmitOptions{Near: readers}
+	if p.d.Witnesses != nil {
+		o.Witnesses = p.d.Witnesses(readers)
+	}
+	err := p.d.Agent.Submit(ctx, b, o)
 	switch {
 	case errors.Is(err, mesh.ErrExists):
 		return nil

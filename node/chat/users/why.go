@@ -41,6 +41,7 @@ func (tl *timeline) Why(ctx context.Context, id chat.MessageID) (chat.Why, error
 	}
 	if underWay(w, r) {
 		channelFacts(&w, tl.Cfg.Channel())
+		tl.views.slowestHopFacts(&w, r)
 		tl.views.gatewayFacts(&w)
 		silenceFact(&w, tl.Cfg.Agent.Contacts().Silence)
 	}

@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ func channelFacts(w *chat.Why, c chat.Channel) {
 	if c.Nodes < 2 {
 		return
 	}
-	fact(w, "channel", args{"kbps": float64((c.RateBps+50)/100) / 10, "load": c.Load, "loss": c.Loss})
+	fact(w, "channel", args{"kbps": kbps(c.RateBps), "load": c.Load, "loss": c.Loss})
 	if c.Load > 0 {
 		rest := max(c.Load-c.MessageLoad-c.FileLoad-c.PositionLoad, 0)
 		fact(w, "channel_airtime", args{"messages": c.MessageLoad, "files": c.FileLoad, "positions": c.PositionLoad, "rest": rest})
@@ -37,6 +38,25 @@ func channelFacts(w *chat.Why, c chat.Channel) {
 		w.Todo = told("channel_full")
 	}
 }
+
+// slowestHopFacts names the slowest radio on the way to readers who are behind a bridge, and the
+// airtime that a file needs there.
+func (vw *views) slowestHopFacts(w *chat.Why, r *history.Record) {
+	if vw.Cfg.SlowestHop == nil || r.Sealed == nil || !sentHere(r) {
+		return
+	}
+	at, rate := vw.Cfg.SlowestHop(vw.epochs.Readers(r.Sealed.Epoch))
+	if rate == 0 {
+		return
+	}
+	fact(w, "slowest_hop", args{"kbps": kbps(rate), "node": vw.Cfg.Roster.NodeName(at)})
+	if f := w.Message.File; f != nil {
+		fact(w, "slowest_hop_file", args{"left_s": int64(max(cmp.Or(f.Changes, f.Total)*8/rate, 1))})
+	}
+}
+
+// kbps rounds a rate to tenths of kb/s.
+func kbps(bps uint64) float64 { return float64((bps+50)/100) / 10 }
 
 func silenceFact(w *chat.Why, s chat.Silence) {
 	if s.Ends.IsZero() {

@@ -1,7 +1,8 @@
 // Package gateway lets a node with a backhaul serve its whole unit. Gateways announce
 // themselves, the other nodes subscribe to their tags, and gateways that hear each other divide
-// the tags. It runs on every node, and sends nothing until there is a gateway. PROTOCOL.md has
-// the formats and the reasons; package uplink moves the bundles.
+// the tags. It runs on every node, and sends nothing until there is a gateway or a bridge. PROTOCOL.md has
+// the formats and the reasons; package uplink moves the bundles. Its notes also carry the
+// announcements of the bridges between radio nets, for package topology.
 //
 // A unit is all the nodes that a gateway reaches through the mesh, and a tag is the address of a
 // bundle's recipients. Start with [New] and [Service.Run]. [Service.Plan] returns the current
@@ -24,6 +25,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/internal/sleep"
+	"outrider/node/internal/topology"
 )
 
 const (
@@ -50,7 +52,8 @@ type Deps struct {
 	Trust   Trust
 	Secrets func() []identity.NetworkSecret // the newest first
 	Member  func(identity.NodeID) bool
-	Roster  func() <-chan struct{} // closed when Secrets or Member may have changed
+	Roster  func() <-chan struct{}   // closed when Secrets or Member may have changed
+	OnLinks func() []identity.NodeID // the nodes that links reach, directly or through others on the LAN
 	Now     func() time.Time
 	Wake    func() // somebody may now want a link
 	Changed func() // hears that Plan.Gateways has
@@ -69,6 +72,7 @@ type Service struct {
 	post      post
 	announcer announcer
 	handover  handover
+	bridges   bridges
 	lost      map[identity.NodeID]time.Time // when the contact with a gateway ended
 	heard     map[mesh.LinkID]lastHeard     // of the links towards gateways that share the work
 	rechecks  *rate.Limiter
@@ -86,6 +90,7 @@ func New(d Deps) *Service {
 	s.post.sent = rate.NewLimiter(rate.Every(noteEvery), noteBurst)
 	s.handover = handover{self: s.self, trust: d.Trust, grants: map[identity.NodeID]*rate.Limiter{}}
 	s.announcer = newAnnouncer()
+	s.bridges.tracker = topology.NewTracker(s.self)
 	s.rechecks = rate.NewLimiter(rate.Every(recheckEvery), recheckBurst)
 	s.plan.Store(&Plan{})
 	return s
@@ -125,6 +130,7 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 	s.listen()
 	s.post.restore(ctx)
 	next := s.look(ctx)
+	nextNets := s.lookAtNets(ctx)
 	close(s.ready)
 	for {
 		select {
@@ -137,6 +143,7 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 			s.subscribeSoon()
 		case <-s.post.news:
 		case <-next:
+		case <-nextNets:
 		}
 		if !sleep.For(ctx, gather) {
 			return nil
@@ -146,6 +153,7 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 			s.handle(ctx, e)
 		}
 		next = s.look(ctx)
+		nextNets = s.lookAtNets(ctx)
 	}
 }
 

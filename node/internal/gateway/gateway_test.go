@@ -202,7 +202,7 @@ func TestOneSignerCannotFillTheTable(t *testing.T) {
 func FuzzNote(f *testing.F) {
 	for _, n := range []note{
 		{Status: &status{Number: 1, State: stateUp, Synced: 1, Hears: []name{{1}}}}, {Subscription: &subscription{[]name{{1}}, make([]byte, 16)}},
-		{Offer: &offer{}}, {Request: &request{[]byte{1}, []byte{2}, []byte{3}}}, {Grant: []byte{1}}, {Recheck: make([]byte, idSize)},
+		{Offer: &offer{}}, {Request: &request{[]byte{1}, []byte{2}, []byte{3}}}, {Grant: []byte{1}}, {Recheck: make([]byte, idSize)}, {Nets: make([]byte, 8)},
 	} {
 		body, _ := identity.Marshal(n)
 		f.Add(body)

@@ -29,6 +29,7 @@ type note struct {
 	Request      *request      `cbor:"4,keyasint,omitempty"`
 	Grant        []byte        `cbor:"5,keyasint,omitempty"`
 	Recheck      []byte        `cbor:"6,keyasint,omitempty"` // ids of bundles that gateways should verify at the core
+	Nets         []byte        `cbor:"7,keyasint,omitempty"` // a bridge's topology.Announcement
 }
 
 // A status is a gateway's announcement.

@@ -12,6 +12,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 )
 
@@ -36,6 +37,8 @@ type post struct {
 	news   chan struct{} // 1 deep: there are events
 	paused time.Time
 	sent   *rate.Limiter
+	// lastSent is the purge record of the last note that was stored.
+	lastSent bundle.PurgeRecord
 
 	// Only the service's goroutine changes table and watched, so it reads them without mu.
 	mu      sync.Mutex
@@ -84,7 +87,9 @@ func (p *post) queue(e mesh.Event) (matters bool) {
 		matters = p.table.records[e.ID] != nil
 	case mesh.Recheck:
 		matters = e.Cause == mesh.RecheckForced
-	case mesh.LinkUp, mesh.LinkDown:
+	case mesh.LinkUp:
+		matters = p.table.total > 0 || e.Class == cla.Radio // it may make this node a bridge
+	case mesh.LinkDown:
 		matters = p.table.total > 0
 	}
 	if matters && len(p.events) >= maxEvents {
@@ -144,6 +149,7 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 		r.Status = nil
 		r.Subscription = nil
 		r.Recheck = nil
+		r.Nets = nil
 	}
 	age := time.Duration(b.Hop.Age) * time.Second
 	if r.Status != nil && p.d.Agent.Unaged(id) { // this node does not know how long it was off
@@ -157,7 +163,8 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 }
 
 func (p *post) keep(r *record) {
-	if r.Status == nil && r.Subscription == nil && r.Offer == nil {
+	r.readNets()
+	if r.Status == nil && r.Subscription == nil && r.Offer == nil && r.nets == nil {
 		return
 	}
 	p.mu.Lock()
@@ -209,7 +216,7 @@ func (p *post) submit(ctx context.Context, o outgoing) error {
 	if err != nil {
 		return err
 	}
-	var key bundle.PurgeKey // forgotten: notes end by expiry
+	var key bundle.PurgeKey
 	rand.Read(key[:])
 	h := bundle.Header{Version: bundle.Version, Tag: o.to.tag, Precedence: o.precedence, Lifetime: o.life, Commitment: key.Commit(o.to.tag), Kind: bundle.KindMessage}
 	b, err := bundle.New(h, payload, 0)
@@ -219,6 +226,7 @@ func (p *post) submit(ctx context.Context, o outgoing) error {
 	if err := p.d.Agent.Submit(ctx, b, mesh.SubmitOptions{NoReceipt: true}); err != nil {
 		return err
 	}
+	p.lastSent = bundle.NewPurgeRecord(b, key)
 	p.keep(&record{note: o.note, address: o.to, id: b.ID(), signer: identity.NodeID(p.d.Key.Public()), made: time.Now(), life: o.life, cost: len(payload) + recordCost})
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/internal/topology"
 )
 
 const (
@@ -26,6 +27,7 @@ type record struct {
 	arrived time.Time       // zero if that was before this run
 	life    time.Duration
 	cost    int
+	nets    *topology.Announcement // parsed from the note
 }
 
 // A table holds the notes. It needs no file, because their bundles are in the store.

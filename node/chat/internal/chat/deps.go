@@ -387,6 +387,9 @@ type Config struct {
 	ReceiptDelay time.Duration
 	// Channel returns the node's radio channel as it is now. It must not block; nil: there is none.
 	Channel func() Channel
+	// SlowestHop returns the slowest radio channel on the paths to some nodes that lead over a bridge:
+	// a node on that channel, and its rate. The rate is 0 if no such path is known. It may be nil.
+	SlowestHop func(to []identity.NodeID) (at identity.NodeID, rateBps uint64)
 	// PacketRadio tells whether the node has a radio without IP, such as LoRa; nil: it has none.
 	// OverIP tells whether another node is in contact by other means; nil: unknown.
 	PacketRadio, OverIP func() bool

@@ -121,6 +121,8 @@ export default {
   'why.channel_sent': 'Nodes on the channel that missed it ask for it again. It waits for a receipt.',
   'why.channel_full': 'The channel is overloaded. Do not send it again. Use a higher precedence only for what is urgent.',
   'why.dials_fail': 'Other nodes are heard, but no link comes up. Run outrider doctor on this node.',
+  'why.slowest_hop': 'The slowest hop on its way is the radio of {node}, with {kbps} kb/s.',
+  'why.slowest_hop_file': 'The file needs at least {left_s} of airtime there.',
   'why.file_relayed': 'The arrival time is unknown: a node at the other end is not in direct range. Nodes in between relay the file.',
   'why.move_closer': 'Move closer to another node, or check the links.',
   'why.state_waiting_for_keys': 'The message is on this node and cannot be encrypted yet: the recipient\'s keys are not here.',
