@@ -6,6 +6,8 @@
 // the radio. Everybody shares a position each 30 s; somebody writes a text of 80 bytes each
 // 20 to 30 s and a FLASH each minute. Events add a photo of 200 kB, a policy, a partition
 // for a quarter of the time, a removal from the room, a newcomer and a power cut.
+//
+// A [Company] is a larger unit on several nets.
 package exercise
 
 import (
@@ -86,17 +88,27 @@ type run struct {
 	errs []error
 }
 
-// Run plays a plan and stops all nodes.
-func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
-	ctx, cancel := context.WithCancel(ctx)
+func newRun(ctx context.Context, p Plan, f Field) *run {
 	r := &run{Plan: p, ctx: ctx, field: f, rand: rand.New(rand.NewPCG(p.Seed, 0)), at: map[string]time.Time{}}
 	for i := range p.Nodes + 1 {
 		r.members = append(r.members, &member{node: i, field: f, got: map[string]time.Time{}})
 	}
+	return r
+}
+
+// end waits for the steps of a cancelled run, stops all nodes, and returns what has failed.
+func (r *run) end() error {
+	r.tasks.Wait()
+	return errors.Join(errors.Join(r.errs...), each(r.members, func(m *member) error { return m.stop(false) }))
+}
+
+// Run plays a plan and stops all nodes.
+func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	r := newRun(ctx, p, f)
 	defer func() {
 		cancel()
-		r.tasks.Wait()
-		err = errors.Join(errors.Join(r.errs...), err, each(r.members, func(m *member) error { return m.stop(false) }))
+		err = errors.Join(err, r.end())
 	}()
 	if err := r.garrison(); err != nil {
 		return res, fmt.Errorf("on the wire: %w", err)

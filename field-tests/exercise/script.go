@@ -161,16 +161,22 @@ func (r *run) path(a, b int, at time.Time) (from time.Time, open bool) {
 	return at, true
 }
 
-func (r *run) write(kind string, by *member) error {
+// text draws a text of 80 bytes that begins with a word.
+func (r *run) text(first string) string {
 	words := strings.Fields("move hold north bridge ford two vehicles at grid ammo water ready section report")
-	text, precedence := kind, "routine"
+	text := first
 	for len(text) < 80 {
 		text += " " + words[r.draw(len(words))]
 	}
+	return text[:79] + "."
+}
+
+func (r *run) write(kind string, by *member) error {
+	precedence := "routine"
 	if kind == "flash" || kind == "first" && r.Alarm {
 		precedence = "flash"
 	}
-	m := message{kind: kind, key: text[:79] + ".", by: by, at: time.Now()}
+	m := message{kind: kind, key: r.text(kind), by: by, at: time.Now()}
 	if err := by.do(r.ctx, "POST", "messages", object{"in": r.room, "text": m.key, "precedence": precedence}, &m); err != nil {
 		return err
 	}

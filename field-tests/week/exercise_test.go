@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,15 +23,7 @@ func TestExercise(t *testing.T) {
 		case only == row.Name:
 			playExercise(t, row)
 		case only == "all" || only == "" && row.Short:
-			t.Run(row.Name, func(t *testing.T) {
-				t.Parallel()
-				cmd := exec.Command(os.Args[0], "-test.run=^TestExercise$")
-				cmd.Env = append(os.Environ(), "GOGC=400", "EXERCISE="+row.Name)
-				out, err := cmd.CombinedOutput()
-				if t.Logf("%s", out); err != nil {
-					t.Error(err)
-				}
-			})
+			t.Run(row.Name, func(t *testing.T) { inOwnProcess(t, "TestExercise", "EXERCISE="+row.Name) })
 		default:
 			continue
 		}
@@ -59,16 +50,8 @@ func playExercise(t *testing.T, row exercise.Row) {
 
 // playPlan plays an exercise in virtual time.
 func playPlan(t *testing.T, p exercise.Plan) (result exercise.Result, collisions int) {
-	home.SealAtFloor()
-	dir, a := scratch(t), newRealTimePool()
-	defer a.close()
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "error"))); err != nil {
-		t.Fatal(err)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(began))
-		s, err := newSquad(t.Context(), dir, p, a, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+	inVirtualTime(t, func(t *testing.T, dir string, pool realTimePool, log *slog.Logger) {
+		s, err := newSquad(t.Context(), dir, p, pool, log)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,8 +61,23 @@ func playPlan(t *testing.T, p exercise.Plan) (result exercise.Result, collisions
 		}
 		_, collisions = s.channel.Counters()
 	})
+	return result, collisions
+}
+
+// inVirtualTime calls play with what nodes need there, and ends the test if it fails. WEEK_LOG applies.
+func inVirtualTime(t *testing.T, play func(t *testing.T, dir string, pool realTimePool, log *slog.Logger)) {
+	home.SealAtFloor()
+	dir, pool := scratch(t), newRealTimePool()
+	defer pool.close()
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "error"))); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(began))
+		play(t, dir, pool, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+	})
 	if t.Failed() {
 		t.FailNow()
 	}
-	return result, collisions
 }

@@ -49,31 +49,40 @@ func (d drawnRadio) String() string {
 }
 
 // TestRadioSeeds switches whole nodes on together, on radios that seeds draw. RADIO_FIRST and
-// RADIO_SEEDS choose the seeds. Each has a process of its own, for the reasons of apartFrom.
+// RADIO_SEEDS choose the seeds.
 func TestRadioSeeds(t *testing.T) {
-	if os.Getenv("RADIO_SEED") != "" {
-		playRadio(t, drawRadio(number(t, "RADIO_SEED")))
+	eachSeed(t, "RADIO", 4, func(t *testing.T, seed uint64) { playRadio(t, drawRadio(seed)) })
+}
+
+// eachSeed plays so many seeds from 0 on, each in a process of its own. The variables with the
+// suffixes _FIRST and _SEEDS choose others, and _SEED plays one in this process.
+func eachSeed(t *testing.T, prefix string, count uint64, play func(t *testing.T, seed uint64)) {
+	if os.Getenv(prefix+"_SEED") != "" {
+		play(t, number(t, prefix+"_SEED"))
 		return
 	}
 	t.Parallel()
-	first, count := uint64(0), uint64(4)
-	if os.Getenv("RADIO_FIRST") != "" {
-		first = number(t, "RADIO_FIRST")
+	test, first := t.Name(), uint64(0)
+	if os.Getenv(prefix+"_FIRST") != "" {
+		first = number(t, prefix+"_FIRST")
 	}
-	if os.Getenv("RADIO_SEEDS") != "" {
-		count = number(t, "RADIO_SEEDS")
+	if os.Getenv(prefix+"_SEEDS") != "" {
+		count = number(t, prefix+"_SEEDS")
 	}
 	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			cmd := exec.Command(os.Args[0], "-test.run=^TestRadioSeeds$")
-			cmd.Env = append(os.Environ(), "GOGC=400", fmt.Sprint("RADIO_SEED=", seed))
-			out, err := cmd.CombinedOutput()
-			t.Log(strings.TrimSpace(string(out)))
-			if err != nil {
-				t.Error(err)
-			}
-		})
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { inOwnProcess(t, test, fmt.Sprint(prefix, "_SEED=", seed)) })
+	}
+}
+
+// inOwnProcess runs a test again with a variable set, beside other tests, for the reasons of apartFrom.
+func inOwnProcess(t *testing.T, test, variable string) {
+	t.Parallel()
+	cmd := exec.Command(os.Args[0], "-test.run=^"+test+"$")
+	cmd.Env = append(os.Environ(), "GOGC=400", variable)
+	out, err := cmd.CombinedOutput()
+	t.Log(strings.TrimSpace(string(out)))
+	if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -1,0 +1,153 @@
+package week
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"outrider/field-tests/exercise"
+)
+
+// frameTime is the airtime of a short message on a net, along all of its hops.
+func frameTime(n exercise.Net) time.Duration {
+	if n.Bps == 0 {
+		return 0
+	}
+	hops := 1
+	if n.Range > 0 {
+		hops = (len(n.Nodes) - 2 + n.Range) / n.Range
+	}
+	return time.Duration(hops) * (n.Keying + 500*8*time.Second/time.Duration(n.Bps))
+}
+
+func drawNet(r *rand.Rand) (n exercise.Net) {
+	switch r.IntN(10) {
+	case 0: // a LAN
+		return n
+	case 1:
+		n.Bps = 2_000_000
+		return n
+	}
+	n.Bps = 2400 << r.IntN(9)
+	n.Keying = []time.Duration{0, 20, 100, 300}[r.IntN(4)] * time.Millisecond
+	n.Loss = float64(r.IntN(4)) / 10
+	n.Collisions = r.IntN(3) == 0
+	return n
+}
+
+// drawCompany draws two to four nets. Each joins an earlier one by one bridge or two. The work fits a
+// third of the slowest net.
+func drawCompany(seed uint64) exercise.Company {
+	r := rand.New(rand.NewPCG(seed, 513))
+	p := exercise.Company{Seed: seed}
+	var slowest, slowestTeam time.Duration
+	for i := range 2 + r.IntN(3) {
+		n := drawNet(r)
+		n.Name = fmt.Sprint("net", i)
+		if i > 0 {
+			parent := p.Nets[r.IntN(i)].Nodes
+			for _, k := range r.Perm(len(parent))[:1+r.IntN(4)/3] {
+				n.Nodes = append(n.Nodes, parent[k])
+			}
+		}
+		for range 2 + r.IntN(2) {
+			n.Nodes = append(n.Nodes, p.Nodes)
+			p.Nodes++
+		}
+		if n.Bps > 0 && n.Bps < fastNet && len(n.Nodes) > 3 && r.IntN(3) == 0 {
+			n.Range = 2
+		}
+		n.Team = i == 0 || r.IntN(3) > 0
+		frame := time.Duration(float64(frameTime(n)) / (1 - n.Loss))
+		slowest = max(slowest, frame)
+		if n.Team {
+			slowestTeam = max(slowestTeam, frame)
+		}
+		p.Nets = append(p.Nets, n)
+	}
+	// In each period there is a text and a FLASH that all confirm, and a direct text that may need new keys.
+	p.AllEvery = max(40*time.Second, time.Duration(30+8*p.Nodes)*slowest)
+	p.TeamEvery = max(10*time.Second, 80*slowestTeam)
+	p.Idle, p.Work, p.Rest = max(2*time.Minute, 150*slowest), 3*p.AllEvery, max(4*time.Minute, 4*p.AllEvery)
+	return p
+}
+
+func describeNets(nets []exercise.Net) string {
+	var list []string
+	for _, n := range nets {
+		list = append(list, fmt.Sprintf("%v %d bit/s, keying %v, loss %v, collisions %t, range %d, team %t", n.Nodes, n.Bps, n.Keying, n.Loss, n.Collisions, n.Range, n.Team))
+	}
+	return strings.Join(list, "; ")
+}
+
+// TestNetSeeds plays whole nodes on several nets that seeds draw. NET_FIRST and NET_SEEDS choose them.
+func TestNetSeeds(t *testing.T) {
+	eachSeed(t, "NET", 2, func(t *testing.T, seed uint64) {
+		p := drawCompany(seed)
+		result := playCompany(t, p)
+		fmt.Printf("%s: %v\n", describeNets(p.Nets), result)
+		var path time.Duration
+		for _, n := range p.Nets {
+			path += frameTime(n)
+		}
+		if most := 2*time.Second + 10*path; result.Flash.Percentile(50) > most {
+			t.Errorf("the median FLASH takes over %v", most)
+		}
+		if slices.Max(result.RestAir) > 20 {
+			t.Error("a channel is not quiet again")
+		}
+	})
+}
+
+// A companyCase is a company whose last net is slow, and has no team.
+type companyCase struct {
+	exercise.Company
+	long bool
+	// teamAir is the most airtime of the last net, in per cent, while the teams talk among themselves.
+	teamAir float64
+}
+
+func companyCases() map[string]companyCase {
+	platoon, command := exercise.Radio{Bps: 256_000, Loss: .05}, exercise.Radio{Bps: 9600, Keying: 30 * time.Millisecond, Loss: .05}
+	small := func(off int, nets ...exercise.Net) exercise.Company {
+		return exercise.Company{
+			Nodes: 6, Nets: nets, Seed: 1, Off: off, TeamPhoto: 300_000, FarPhoto: 30_000,
+			Idle: 3 * time.Minute, Work: 3 * time.Minute, Rest: 3 * time.Minute, TeamEvery: 5 * time.Second, AllEvery: time.Minute,
+		}
+	}
+	alpha := exercise.Net{Name: "alpha", Radio: platoon, Nodes: []int{0, 1, 2}, Team: true}
+	bravo := exercise.Net{Name: "bravo", Radio: platoon, Nodes: []int{3, 4, 5}, Team: true}
+	staff := exercise.Net{Name: "staff", Nodes: []int{0, 1, 2, 3}, Team: true}
+	return map[string]companyCase{
+		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false, 10},
+		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false, 10},
+		"company24":   {exercise.Company24(), true, 10},
+		// No radio has heard the absent node, so the bridge node sends its own part of the staff's mail.
+		"staff-off": {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false, 16},
+	}
+}
+
+// TestCompany checks that the talk within teams stays off a slow net. COMPANY=all adds the long
+// cases, and COMPANY=name plays one in this process.
+func TestCompany(t *testing.T) {
+	only := os.Getenv("COMPANY")
+	for name, c := range companyCases() {
+		switch {
+		case name == only:
+			result := playCompany(t, c.Company)
+			fmt.Printf("%s: %v\n", name, result)
+			if air := result.TeamAir[len(c.Nets)-1]; air > c.teamAir {
+				t.Errorf("the teams take %.1f %% of the slow net, want at most %.0f", air, c.teamAir)
+			}
+			if result.TeamAge.Percentile(95) > 40*time.Second || result.FarAge.Percentile(95) > 150*time.Second {
+				t.Error("positions are too old")
+			}
+		case only == "all" || only == "" && !c.long:
+			t.Run(name, func(t *testing.T) { inOwnProcess(t, "TestCompany", "COMPANY="+name) })
+		}
+	}
+}
