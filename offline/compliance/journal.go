@@ -176,10 +176,22 @@ func sameDevice(a, b string) (bool, error) {
 	return x.Dev == y.Dev, nil
 }
 
+// lockJournal locks a journal file for its one writer. The error is ErrBusy only if another
+// writer holds the lock, since waiting does not help against any other failure.
+func lockJournal(f *os.File) error {
+	switch err := keep.Lock(f, keep.Try); {
+	case errors.Is(err, keep.ErrLocked):
+		return ErrBusy
+	case err != nil:
+		return fmt.Errorf("lock %s: %w; an archive needs a file system with working file locks", f.Name(), err)
+	}
+	return nil
+}
+
 // lockAndRecover locks the journal, cleans up after a crash, and finds the last record and signature.
 func (j *Journal) lockAndRecover() error {
-	if err := keep.Lock(j.file, keep.Try); err != nil {
-		return ErrBusy
+	if err := lockJournal(j.file); err != nil {
+		return err
 	}
 	if err := j.truncateTornLine(); err != nil {
 		return err
@@ -411,8 +423,8 @@ func (j *Journal) renameAndReopen(name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := keep.Lock(f, keep.Try); err != nil {
-		return nil, errors.Join(ErrBusy, f.Close())
+	if err := lockJournal(f); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	if err := keep.SyncDir(j.o.Dir); err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -200,6 +200,20 @@ func TestK09ChainShows(t *testing.T) {
 	}
 }
 
+func TestAFailingLockIsNotAnotherWriter(t *testing.T) {
+	o := Options{Dir: t.TempDir(), Prefix: DefaultPrefix}
+	write(t, o, 1, 1)
+	f, err := os.OpenFile(o.current(), unix.O_PATH, 0) // the kernel refuses to lock such a descriptor
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	j := &Journal{o: o, file: f}
+	if err := j.lockAndRecover(); !errors.Is(err, unix.EBADF) || errors.Is(err, ErrBusy) {
+		t.Errorf("error = %v, want the lock's own error and not ErrBusy", err)
+	}
+}
+
 func TestK02OneWriterAtATime(t *testing.T) {
 	dir := t.TempDir()
 	j := opened(t, Options{Dir: dir})

@@ -210,7 +210,7 @@ func (j *Journal) pruneFile(p *prunePlanner, name string, f *filePlan, sign func
 		return keep.SyncDir(j.o.Dir)
 	}
 	if current { // keep the archive locked across the rename
-		if err := keep.Lock(next, keep.Try); err != nil {
+		if err := lockJournal(next); err != nil {
 			return err
 		}
 	}
