@@ -36,14 +36,9 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 	maps.DeleteFunc(kept, func(w history.Way, _ []chat.TrackPoint) bool {
 		return tr.marks.Hides(w.To()) || tr.Cfg.Policies.Policy(tr.User).NoLocation != ""
 	})
-	best := map[string]chat.Track{}
-	offer := func(t chat.Track) {
-		if old, ok := best[t.Source()]; len(t.Points) > 0 && (!ok || compareTracks(t, old) > 0) {
-			best[t.Source()] = t
-		}
-	}
+	best := trackChoice{}
 	for w, points := range kept {
-		offer(chat.Track{Who: tr.views.people.Person(w.Who), Device: w.Device, Number: w.Track, In: w.To(), Points: points})
+		best.offer(chat.Track{Who: tr.views.people.Person(w.Who), Device: w.Device, Number: w.Track, In: w.To()}, points)
 	}
 	for id, c := range tr.hist.Convs {
 		if c.To() == identity.With(tr.User) || tr.marks.Hides(c.To()) {
@@ -55,16 +50,50 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 		err := tr.views.eachLive(id, func(r *history.Record) {
 			t := tr.views.track(r)
 			t.Points = slices.DeleteFunc(t.Points, func(p chat.TrackPoint) bool { return p.Time.Before(since) || !until.IsZero() && p.Time.After(until) })
-			t.Points = mergeTrackPoints(kept[tr.hist.WayOf(r)], t.Points)
-			offer(t)
+			best.offer(t, kept[tr.hist.WayOf(r)])
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	return slices.SortedFunc(maps.Values(best), func(a, b chat.Track) int {
+	return best.sorted(), nil
+}
+
+// A trackChoice holds the best track so far of each chat.Track.Source.
+type trackChoice map[string]datedTrack
+
+// A datedTrack has the exact time of its newest position, whereas points that a policy keeps
+// have whole seconds.
+type datedTrack struct {
+	chat.Track
+	newest time.Time
+}
+
+// offer considers the track of one conversation, extended by the points kept for it.
+func (tc trackChoice) offer(live chat.Track, kept []chat.TrackPoint) {
+	t := datedTrack{Track: live}
+	for _, points := range [][]chat.TrackPoint{kept, live.Points} {
+		if n := len(points); n > 0 && points[n-1].Time.After(t.newest) {
+			t.newest = points[n-1].Time
+		}
+	}
+	t.Points = mergeTrackPoints(kept, live.Points)
+	if len(t.Points) == 0 {
+		return
+	}
+	if old, ok := tc[t.Source()]; !ok || compareTracks(t, old) > 0 {
+		tc[t.Source()] = t
+	}
+}
+
+func (tc trackChoice) sorted() (out []chat.Track) {
+	for _, t := range tc {
+		out = append(out, t.Track)
+	}
+	slices.SortFunc(out, func(a, b chat.Track) int {
 		return cmp.Or(cmp.Compare(a.Who.Name, b.Who.Name), slices.Compare(a.Device[:], b.Device[:]), cmp.Compare(a.Number, b.Number))
-	}), nil
+	})
+	return out
 }
 
 // mergeTrackPoints extends the points kept by policy with the earlier and later points of a
@@ -77,16 +106,25 @@ func mergeTrackPoints(kept, live []chat.TrackPoint) []chat.TrackPoint {
 	last, newest := kept[len(kept)-1], live[len(live)-1]
 	before := slices.DeleteFunc(slices.Clone(live), func(p chat.TrackPoint) bool { return kept[0].Time.Sub(p.Time) < 2*time.Second })
 	after := slices.DeleteFunc(live, func(p chat.TrackPoint) bool { return p.Time.Sub(last.Time) < 2*time.Second })
-	moved := max(math.Abs(newest.Lat-last.Lat), math.Abs(newest.Lon-last.Lon)) > history.StepDegrees
-	if len(after) == 0 && moved && !newest.Time.Before(last.Time) { // a track ends at the device's latest position
+	if len(after) == 0 && moved(last, newest) && !newest.Time.Before(last.Time) { // a track ends at the device's latest position
 		after = append(after, newest)
 	}
 	return slices.Concat(before, kept, after)
 }
 
-func compareTracks(a, b chat.Track) int {
-	end := func(t chat.Track) int64 { return t.Points[len(t.Points)-1].Time.Unix() }
-	return cmp.Or(cmp.Compare(end(a), end(b)), cmp.Compare(len(a.Points), len(b.Points)))
+func moved(a, b chat.TrackPoint) bool {
+	return max(math.Abs(a.Lat-b.Lat), math.Abs(a.Lon-b.Lon)) > history.StepDegrees
+}
+
+// compareTracks prefers the track with the newer position. If both end with the same position,
+// which was sent to their conversations one after the other, it prefers the longer track.
+func compareTracks(a, b datedTrack) int {
+	byTime := a.newest.Compare(b.newest)
+	byLength := cmp.Compare(len(a.Points), len(b.Points))
+	if a.newest.Sub(b.newest).Abs() < 2*time.Second && !moved(a.Points[len(a.Points)-1], b.Points[len(b.Points)-1]) {
+		return cmp.Or(byLength, byTime)
+	}
+	return cmp.Or(byTime, byLength)
 }
 
 // eachLive calls the function for the live positions among a conversation's newest 1000 messages.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -96,4 +97,40 @@ func TestStoppingAShareTakesItsTrackBack(t *testing.T) {
 			t.Errorf("after its end: %v", got)
 		}
 	})
+}
+
+// A device shares its way in a room, and then a position in a direct chat.
+func TestTrackOfSeveralConversationsEndsAtTheNewestPosition(t *testing.T) {
+	for name, c := range map[string]struct {
+		keep, after time.Duration
+		lat         float64
+		want        []float64
+	}{
+		"moved within the second":       {0, 100 * time.Millisecond, 49, []float64{49}},
+		"moved within the second, kept": {time.Hour, 100 * time.Millisecond, 49, []float64{49}},
+		"moved later":                   {time.Hour, time.Minute, 49, []float64{49}},
+		"same position":                 {0, 100 * time.Millisecond, 48.2, []float64{48.1, 48.2}},
+		"same position, next second":    {time.Hour, time.Second, 48.2, []float64{48.1, 48.2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSquad(t, 3, func(t *testing.T, q *squad) {
+				a, b := q.one("A"), q.one("B")
+				q.create(true, "BC")
+				b.node.rule(a.user, chat.Policy{KeepTracks: c.keep})
+				send := func(to identity.Conversation, lat float64) {
+					must(a.session().SendLocation(t.Context(), chat.LocationDraft{To: to, Location: chat.Location{Lat: lat, Lon: 11, Live: true}}))
+				}
+				send(q.in, 48.1)
+				q.settle()
+				q.rest(time.Until(time.Now().Truncate(time.Second).Add(time.Minute)))
+				send(q.in, 48.2)
+				q.rest(c.after)
+				send(with(b.user.id), c.lat)
+				q.settle()
+				if got := b.way(t, time.Time{}, time.Time{}); !slices.Equal(got, c.want) {
+					t.Errorf("track = %v, want %v", got, c.want)
+				}
+			})
+		})
+	}
 }
