@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -138,62 +139,108 @@ func (ps *positionSender) sendDue(ctx context.Context, interval time.Duration) {
 	}
 }
 
+// sendPosition sends a position to the given recipients or, if that is nil, to those of the settings.
 func (ps *positionSender) sendPosition(ctx context.Context, at Position, to []Person) {
+	failed := 0
+	note := func(err error) {
+		if err != nil && !ps.reportLoss(err) {
+			failed++
+		}
+	}
 	if to == nil {
-		var err error
-		if to, err = ps.audience(ctx); err != nil {
+		groups, people, err := ps.audience(ctx)
+		if err != nil {
 			ps.cfg.Log.Warn("atak: find who gets positions", "err", err)
 			return
 		}
+		rest, err := ps.sendOnce(ctx, at, people)
+		note(err)
+		to = append(groups, rest...)
 	}
-	failed := 0
 	for _, p := range to {
-		err := ps.user.SendPosition(ctx, p.In, at)
-		if err == nil {
-			continue
-		}
-		ps.losses.Add(stream.Position, reasonOf(err), 1)
-		text := "Your position does not reach everybody: " + err.Error()
-		if rule, is := errors.AsType[*Forbidden](err); is {
-			text = "Your position is not sent: " + rule.Rule + "."
-		} else {
-			failed++
-			ps.cfg.Log.Debug("atak: send a position", "err", err)
-		}
-		for _, c := range ps.clients.all() {
-			c.repeat(text)
-		}
+		note(ps.user.SendPosition(ctx, p.In, at))
 	}
 	if failed > 0 {
 		ps.cfg.Log.Warn("atak: a position could not be sent to everybody", "failed", failed)
 	}
 }
 
-// audience returns the recipients of positions, according to the settings and the user's channels.
-// It omits people whose keys are not known yet, because a position that waits for keys is useless.
-func (ps *positionSender) audience(ctx context.Context) ([]Person, error) {
-	people, err := contactsOf(ctx, ps.user, ps.self)
-	if err != nil {
-		return nil, err
+// reportLoss tells the clients that a position was not sent, and reports whether a rule forbade it.
+func (ps *positionSender) reportLoss(err error) (forbidden bool) {
+	ps.losses.Add(stream.Position, reasonOf(err), 1)
+	text := "Your position does not reach everybody: " + err.Error()
+	rule, forbidden := errors.AsType[*Forbidden](err)
+	if forbidden {
+		text = "Your position is not sent: " + rule.Rule + "."
+	} else {
+		ps.cfg.Log.Debug("atak: send a position", "err", err)
 	}
+	for _, c := range ps.clients.all() {
+		c.repeat(text)
+	}
+	return forbidden
+}
+
+// audience returns the groups and the people who get positions, according to the settings and the
+// user's channels.
+func (ps *positionSender) audience(ctx context.Context) (groups, people []Person, err error) {
 	with := ps.cfg.ShareWith
-	out, err := ps.groupIndex.named(ctx, with)
+	groups, err = ps.groupIndex.named(ctx, with)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	out = slices.DeleteFunc(out, func(g Person) bool { return !ps.groupIndex.hears(ctx, g.In) })
+	groups = slices.DeleteFunc(groups, func(g Person) bool { return !ps.groupIndex.hears(ctx, g.In) })
 	if !ps.groupIndex.hears(ctx, "") {
 		if slices.Contains(with, "*") {
-			return ps.groupIndex.enabledChannels(ctx)
+			groups, err = ps.groupIndex.enabledChannels(ctx)
 		}
-		return out, nil
+		return groups, nil, err
 	}
+	people, err = contactsOf(ctx, ps.user, ps.self)
 	people = slices.DeleteFunc(people, func(p Person) bool {
-		return !p.Keys || !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
+		return !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
 	})
-	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message to the room of all users replaces one message per person
-		all, err := ps.user.Everybody(ctx)
-		return []Person{{In: all}}, err
+	return groups, people, err
+}
+
+// A positionSharer is a User who can send one position to several people as one message.
+type positionSharer interface {
+	// SharePosition returns those of the people for whom it has sent the position, possibly none.
+	// Nobody else can read it.
+	SharePosition(ctx context.Context, people []PersonID, p Position) ([]PersonID, error)
+}
+
+var errTooManyCopies = fmt.Errorf("more than %d people each need a copy of their own; name a group in the setting atak.share_with", MaxRecipients)
+
+// sendOnce sends one message to as many of the people as it can, and returns the recipients who
+// still need the position. It omits people whose keys are not known yet, because a position that
+// waits for keys is useless.
+func (ps *positionSender) sendOnce(ctx context.Context, at Position, people []Person) (rest []Person, err error) {
+	served := map[PersonID]bool{}
+	sharer, shares := ps.user.(positionSharer)
+	if shares && len(people) > 1 {
+		ids := make([]PersonID, len(people))
+		for i, p := range people {
+			ids[i] = p.ID
+		}
+		ids, err = sharer.SharePosition(ctx, ids, at)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			served[id] = true
+		}
 	}
-	return append(out, people...), nil
+	rest = slices.DeleteFunc(people, func(p Person) bool { return !p.Keys || served[p.ID] })
+	switch {
+	case len(rest) <= MaxRecipients || !slices.Contains(ps.cfg.ShareWith, "*"):
+		return rest, nil
+	case shares:
+		return nil, errTooManyCopies
+	}
+	all, err := ps.user.Everybody(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return []Person{{In: all}}, nil
 }

@@ -59,7 +59,7 @@ func newProcesses(t *testing.T, p exercise.Plan) *processes {
 		_, err := b.Init(t.Context())
 		var settings []byte
 		if p.TAK {
-			settings = []byte("[atak]\nenabled = true\nshare_with = [\"group:Platoon\"]\n")
+			settings = []byte("[atak]\nenabled = true\n")
 		}
 		rig.Must(errors.Join(err, os.WriteFile(b.Dir+"/outrider.toml", settings, 0o600)))
 		f.boxes = append(f.boxes, b)

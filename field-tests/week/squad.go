@@ -63,7 +63,6 @@ func (s *Squad) equip(i int, tak bool, o *node.Options, l *nodeRun) {
 	o.Around.Interfaces = func() []node.Interface {
 		return []node.Interface{{Name: "air", Addr: netip.PrefixFrom(exercise.Addr(i), 24), MTU: 1500, Open: func() (node.Socket, error) { return s.channel.Open(i), nil }}}
 	}
-	o.Config.ATAK.ShareWith = []string{"group:Platoon"}
 	l.tak = newMemSocket()
 	o.Around.ListenTAK = func(addr string) (net.Listener, error) {
 		if strings.HasSuffix(addr, ":8089") {

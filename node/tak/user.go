@@ -119,6 +119,24 @@ func (u *account) SendPosition(ctx context.Context, to atak.ConversationID, p at
 	return u.failed(err)
 }
 
+// SharePosition sends a position as one message for as many of the people as that can reach, and
+// returns those.
+func (u *account) SharePosition(ctx context.Context, people []atak.PersonID, p atak.Position) ([]atak.PersonID, error) {
+	if err := u.bridge.permitted(u.id); err != nil {
+		return nil, err
+	}
+	ids, err := userIDs(people)
+	if err != nil {
+		return nil, err
+	}
+	served, err := u.session.BroadcastPosition(ctx, locationOf(p), positionTTL, ids)
+	out := make([]atak.PersonID, len(served))
+	for i, id := range served {
+		out[i] = atak.PersonID(id.String())
+	}
+	return out, u.failed(err)
+}
+
 // PositionInterval returns the minimum time between a client's positions, which grows on a busy
 // radio channel.
 func (u *account) PositionInterval() time.Duration { return u.session.PositionInterval() }

@@ -18,6 +18,7 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
+	"outrider/node/chat/rooms"
 )
 
 // A node's data directory can be restored from a copy: by outrider restore, with cp, or from a
@@ -177,7 +178,7 @@ func (c *copies) resealUndelivered(ctx context.Context) error {
 // requestAllMissing sends a resend request to every conversation that may have messages for
 // this restored device.
 func (c *copies) requestAllMissing(ctx context.Context) error {
-	for _, v := range c.people.Acquainted() {
+	for _, v := range append(c.people.Acquainted(), c.roomWithoutChat()...) {
 		if c.hist.Closed() || ctx.Err() != nil {
 			return nil
 		}
@@ -195,6 +196,19 @@ func (c *copies) requestAllMissing(ctx context.Context) error {
 		if err := c.requestMissing(ctx, v); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// roomWithoutChat returns the built-in room if it has no chat here, but may carry TAK positions
+// and map objects, for which a restored device needs the current key. In a small network the room
+// may also have come into use after the backup was made. Two users send positions directly.
+func (c *copies) roomWithoutChat() []identity.Conversation {
+	in := rooms.BuiltIn(c.Cfg)
+	users := len(c.Cfg.Roster.Users())
+	used := len(c.epochs.Ring.Epochs(c.epochs.SealedAs(in))) > 0
+	if c.hist.Convs[c.hist.ConvOf(in)] == nil && (used || users > 2 && users <= epochs.MaxUsersToAskAll) {
+		return []identity.Conversation{in}
 	}
 	return nil
 }

@@ -207,7 +207,13 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 	case c.Kind != identity.Direct:
 		r.Author = m.User
 	}
-	return r, r.FillContent(m.Inner)
+	if err := r.FillContent(m.Inner); err != nil {
+		return nil, err
+	}
+	if len(m.Inner.Beside) > 0 {
+		fileTAKPosition(ic.Cfg, r)
+	}
+	return r, nil
 }
 
 // replaceLive makes room for a live position: the sender's earlier one goes.

@@ -35,7 +35,7 @@ func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
 		return
 	}
 	r = sc.remarks.Shown(r)
-	if r == nil {
+	if r == nil || r.Unlisted {
 		return
 	}
 	m := sc.View(r)

@@ -39,7 +39,7 @@ func (vi *visibility) Ending(r *history.Record) ending {
 		return EndsLater
 	case r.Remark() && r.Item != nil && !r.Gone:
 		return endsItem
-	case r.Remark():
+	case r.Remark(), r.Unlisted:
 		return endsWhole
 	case r.BurnEnds > 0 && now >= r.BurnEnds && now < r.Ends:
 		return endsBurned

@@ -182,8 +182,8 @@ func (pp *People) Revoked() (since time.Time, is bool) {
 	return since, true
 }
 
-// maxUsersToAskAll is the most users that a network may have for Acquainted to list them all.
-const maxUsersToAskAll = 64
+// MaxUsersToAskAll is the most users that a network may have for Acquainted to list them all.
+const MaxUsersToAskAll = 64
 
 // Acquainted lists the conversations in which this device asks for messages to be resent, after
 // it was restored from a backup or has lost stored messages. The list may contain duplicates.
@@ -195,7 +195,7 @@ func (pp *People) Acquainted() (in []identity.Conversation) {
 	for _, v := range pp.hist.Convs {
 		in = append(in, v.To())
 	}
-	if users := pp.Cfg.Roster.Users(); len(users) <= maxUsersToAskAll {
+	if users := pp.Cfg.Roster.Users(); len(users) <= MaxUsersToAskAll {
 		for _, u := range users {
 			in = append(in, identity.With(u.ID))
 		}

@@ -75,6 +75,7 @@ const (
 	nameAbout   = 'o' // device, hlc: no entry, see About
 	nameWay     = 'y' // device, track, conversation, run, hour: no entry, see kindWay
 	nameRemarks = 't' // conversation: no entry, see RemarksOf
+	nameOwnFix  = 'u' // nothing: no entry, see UnlistedPositions
 )
 
 // Name returns a keyed hash of parts. It is deterministic, and reveals nothing without the

@@ -90,6 +90,8 @@ type Record struct {
 	Unit   []byte      `cbor:"71,keyasint,omitempty"` // for a live position, the encoded content.Unit
 	Moment uint64      `cbor:"62,keyasint,omitempty"` // logical timestamp from the author; see order.go
 
+	Unlisted bool `cbor:"72,keyasint,omitempty"` // an own live position that is in no chat; see UnlistedPositions
+
 	Replaces *SealedRecord `cbor:"-"` // the user's previous live position, until this one is first sent
 }
 

@@ -15,9 +15,12 @@ import (
 // (the user's key store) only after t is durable, and a row without a key counts as
 // nonexistent.
 func (h *History) Put(t *Tx, r *Record) {
-	if r.Remark() {
-		h.placeRemark(r)
-	} else {
+	switch {
+	case r.Remark():
+		h.placeOutsideChat(r, h.RemarksOf(r.To()))
+	case r.Unlisted:
+		h.placeOutsideChat(r, h.UnlistedPositions())
+	default:
 		h.placeMessage(t, r)
 	}
 	if r.Run == 0 {

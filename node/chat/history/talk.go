@@ -37,7 +37,7 @@ type Talk struct {
 	Turn  uint32               `cbor:"9,keyasint,omitempty"` // sequence number among one user's remarks on that message
 	// For limits the recipients of a new row; see Narrow. An edit in a room goes only to the
 	// readers of the edited message. A copy of a saved file or text goes only to the members
-	// who lack it.
+	// who lack it, and a position only to those who may see it.
 	For []identity.UserID `cbor:"10,keyasint,omitempty"`
 	// Old lists the readers whose release did not support this type of remark when the remark
 	// was encrypted.
@@ -100,9 +100,9 @@ func (r *Record) Again() bool { return r.Talk.Ask && r.Talk.About != nil }
 // the request for acknowledgement, the acknowledgements, and About.
 func (t Talk) Left() Talk { return Talk{Ask: t.Ask, Acks: t.Acks, About: t.About} }
 
-// Narrow limits the recipients of a new edit or saved copy to Talk.For.
+// Narrow limits the recipients of a new edit, saved copy or position to Talk.For.
 func (r *Record) Narrow() {
-	if r.Type == chat.TypeEdit || r.Type == chat.TypeSaved && r.Talk.For != nil {
+	if r.Type == chat.TypeEdit || r.Talk.For != nil {
 		r.Devices = slices.DeleteFunc(r.Devices, func(d DeviceRecord) bool { return !slices.Contains(r.Talk.For, d.User) })
 		r.Talk.For = nil
 	}
@@ -168,10 +168,10 @@ func (h *History) RemarksOf(c identity.Conversation) chat.ConversationID {
 	return chat.ConversationID(h.Name(nameRemarks, conv[:]))
 }
 
-// placeRemark sets a remark's Conv and Order. This device's remarks are ordered by send time;
-// others get a random Order.
-func (h *History) placeRemark(r *Record) {
-	r.Conv = h.RemarksOf(r.To())
+// placeOutsideChat sets Conv and Order of a row that no chat shows. This device's rows are ordered
+// by send time; others get a random Order.
+func (h *History) placeOutsideChat(r *Record, conv chat.ConversationID) {
+	r.Conv = conv
 	r.Order = uint64(r.SentMS)
 	r.At = h.Cfg.Clock.Elapsed().Milliseconds()
 	if !r.Out || r.Synced {

@@ -15,6 +15,9 @@ import (
 // can use.
 func everybodyID(cfg *chat.Config) envelope.ConversationID { return room.Default(cfg.Network, "", "") }
 
+// BuiltIn returns the built-in room, whether or not a policy names another room for all users.
+func BuiltIn(cfg *chat.Config) identity.Conversation { return everybody(cfg).in() }
+
 func everybody(cfg *chat.Config) *defaultRoom {
 	return &defaultRoom{ID: everybodyID(cfg), Title: "Everybody"}
 }
@@ -34,7 +37,7 @@ func Everybody(rs *Rooms) identity.Conversation {
 		}
 	}
 	if first == nil {
-		return identity.Conversation{Kind: chat.KindRoom, ID: everybodyID(rs.Cfg)}
+		return BuiltIn(rs.Cfg)
 	}
 	return first.in()
 }

@@ -26,7 +26,7 @@ func placeOf(r *history.Record) search.Place { return search.Place{Order: r.Orde
 
 // Stored implements history.Watcher. It adds or updates the entry of a stored message.
 func (ix *index) Stored(r *history.Record) {
-	if r.Arch != nil || r.Remark() {
+	if r.Arch != nil || r.Remark() || r.Unlisted {
 		return
 	}
 	e := search.Entry{Place: placeOf(r), Sent: sentOf(ix.stamps, r).UnixMilli(), Ends: r.Ends, Arrival: r.Arrival, Unread: !r.Out && !r.Read}

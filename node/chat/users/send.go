@@ -52,13 +52,18 @@ func (sn *sender) post(ctx context.Context, a delivery.Address, by delivery.Act,
 	m := sn.views.view(r)
 	if fresh {
 		if r.Live() {
-			sn.positions.Sent(sn.Cfg.Clock.Elapsed(), airtime.Track{User: sn.User, To: r.To(), Number: string(r.Track())})
+			sn.countAirtime(r)
 		}
 		sn.screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
 		sn.fallback.askOld(context.WithoutCancel(ctx), r)
 		sn.fallback.tellOldOfDefault(context.WithoutCancel(ctx), r)
 	}
 	return m, nil
+}
+
+// countAirtime notes that a live position was sent, for PositionInterval.
+func (sn *sender) countAirtime(r *history.Record) {
+	sn.positions.Sent(sn.Cfg.Clock.Elapsed(), airtime.Track{User: sn.User, To: r.To(), Number: string(r.Track())})
 }
 
 // Send sends a text. When it returns, the message is durable.

@@ -74,7 +74,7 @@ func (tl *timeline) Failures(context.Context) ([]chat.Message, error) {
 		if err != nil {
 			return nil, fmt.Errorf("chat: list failures: %w", err)
 		}
-		if st := tl.lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() && !(st == chat.StateExpired && r.Unreceipted()) {
+		if st := tl.lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() && !r.Unlisted && !(st == chat.StateExpired && r.Unreceipted()) {
 			out = append(out, tl.views.view(r))
 		}
 	}

@@ -40,10 +40,7 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 	for w, points := range kept {
 		best.offer(chat.Track{Who: tr.views.people.Person(w.Who), Device: w.Device, Number: w.Track, In: w.To()}, points)
 	}
-	for id, c := range tr.hist.Convs {
-		if c.To() == identity.With(tr.User) || tr.marks.Hides(c.To()) {
-			continue // the conversation with oneself holds the archive queue
-		}
+	for _, id := range tr.conversations() {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -57,6 +54,17 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 		}
 	}
 	return best.sorted(), nil
+}
+
+// conversations lists where the live positions that the user may see are stored.
+func (tr *tracker) conversations() []chat.ConversationID {
+	out := []chat.ConversationID{tr.hist.UnlistedPositions()}
+	for id, c := range tr.hist.Convs {
+		if c.To() != identity.With(tr.User) && !tr.marks.Hides(c.To()) { // the conversation with oneself holds the archive queue
+			out = append(out, id)
+		}
+	}
+	return out
 }
 
 // A trackChoice holds the best track so far of each chat.Track.Source.
@@ -151,6 +159,9 @@ func (vw *views) eachLive(conv chat.ConversationID, do func(*history.Record)) er
 func (vw *views) track(r *history.Record) chat.Track {
 	m := vw.baseView(r)
 	t := chat.Track{Who: m.From, Device: r.From, Number: content.ParseUnit(r.Unit).Track, In: m.In}
+	if r.Unlisted {
+		t.In = identity.With(vw.User)
+	}
 	l := m.Location
 	if l == nil {
 		return t
