@@ -15,6 +15,9 @@ func itemOf(i chat.Item) atak.Item {
 		In: atak.ConversationID(i.In.String()), Everybody: i.Everybody, Space: i.Space, Key: i.Key, Body: i.Body, Deleted: i.Deleted, Personal: i.Personal,
 		Mine: i.Author.Self, Version: i.Version, Author: personOf(i.Author), Changed: i.Changed, Came: i.Came, Expires: i.Expires, Readers: i.Readers, Failed: i.Failed,
 	}
+	if i.StandIn {
+		out.Everybody = true // so that the bridge recognises a client's repetition of its broadcast alert
+	}
 	for _, p := range i.Reached {
 		out.Reached = append(out.Reached, personOf(p))
 		if i.Personal && !slices.Contains(i.Fetched, p) {

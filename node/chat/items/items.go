@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
@@ -130,6 +131,7 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 		}
 		return v
 	}
+	v.StandIn = r.Item.Personal && r.Prec == bundle.Flash && r.Kind == chat.KindRoom && rooms.Overfull(sh.rooms)
 	states, fetched := r.States(), r.FetchedBy()
 	v.Readers, v.Failed = len(states), r.State == chat.StateFailed
 	if r.Kind == identity.Direct {

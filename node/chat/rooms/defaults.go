@@ -277,6 +277,8 @@ func (ds *defaults) mayWrite(d *defaultRoom) error {
 	switch {
 	case !containsSorted(d.Members, ds.User):
 		return &chat.Plain{Text: "you are not in its security group any more", Is: chat.ErrRole}
+	case d.Crowd > 0 && d.ID == everybodyID(ds.Cfg):
+		return &chat.Plain{Text: fmt.Sprintf("nothing can go to everybody: the network has %d users, and a room has at most %d; use a group or room", d.Crowd, chat.MaxInRoom), Is: chat.ErrRoomState}
 	case d.Crowd > 0:
 		return &chat.Plain{Text: fmt.Sprintf("its policy names %d people; a room has at most %d", d.Crowd, chat.MaxInRoom), Is: chat.ErrRoomState}
 	case d.Frozen:

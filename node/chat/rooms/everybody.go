@@ -1,6 +1,9 @@
 package rooms
 
 import (
+	"cmp"
+	"slices"
+
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
@@ -47,6 +50,38 @@ func Everybody(rs *Rooms) identity.Conversation {
 func OfEverybody(rs *Rooms, c identity.Conversation) bool {
 	d := rs.defaults.of(c)
 	return d != nil && d.Group == "" && !d.Frozen
+}
+
+// Overfull reports whether the network has more users than a room can have. Nobody can write in a
+// room of all users then.
+func Overfull(rs *Rooms) bool {
+	d := rs.defaults.of(BuiltIn(rs.Cfg))
+	return d != nil && d.Crowd > 0
+}
+
+// maxStandIns limits the rooms that StandIns returns. Each costs a FLASH message per update of an
+// emergency.
+const maxStandIns = 16
+
+// StandIns returns the groups and rooms that carry an emergency in an Overfull network, largest
+// first. They are those in which the user may write and which have no member from another network.
+// A room whose members are all in the larger ones is left out.
+func StandIns(rs *Rooms) (out []identity.Conversation) {
+	list := rs.List()
+	slices.SortStableFunc(list, func(a, b chat.Room) int { return cmp.Compare(len(b.Members), len(a.Members)) })
+	reached := map[identity.UserID]bool{rs.User: true}
+	foreign := func(m chat.RoomMember) bool { return rs.Cfg.Partners.Of(m.ID) != nil }
+	unreached := func(m chat.RoomMember) bool { return !reached[m.ID] }
+	for _, r := range list {
+		if len(out) == maxStandIns || rs.MayWrite(r.In) != nil || slices.ContainsFunc(r.Members, foreign) || !slices.ContainsFunc(r.Members, unreached) {
+			continue
+		}
+		out = append(out, r.In)
+		for _, m := range r.Members {
+			reached[m.ID] = true
+		}
+	}
+	return out
 }
 
 // Alone reports whether the user is the only member of a default room.

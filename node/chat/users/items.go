@@ -52,6 +52,14 @@ func (si *sharedItems) Put(ctx context.Context, d chat.ItemDraft) (chat.Item, er
 	if si.remarks.OldArchive(content.TypeItem) {
 		return chat.Item{}, notNow("the archive's node needs an update before it can record that; nothing was sent")
 	}
+	if isEmergency(d) && rooms.Overfull(si.rooms) {
+		return si.putEmergency(ctx, d)
+	}
+	return si.put(ctx, d)
+}
+
+// put sends a new version to the draft's conversation. The caller holds the lock.
+func (si *sharedItems) put(ctx context.Context, d chat.ItemDraft) (chat.Item, error) {
 	plan, err := si.items.Plan(d)
 	if err != nil {
 		return chat.Item{}, err

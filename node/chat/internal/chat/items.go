@@ -51,6 +51,7 @@ type ItemDraft struct {
 type Item struct {
 	In         identity.Conversation
 	Everybody  bool // In is the room of all users of the network
+	StandIn    bool // an own emergency in a network that is too large for such a room, so In may take its place
 	Space, Key string
 	Body       []byte
 	Deleted    bool // also set when it has expired
