@@ -91,7 +91,7 @@ func TestTAKPositionsStayOutOfTheRoomOfAll(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		a, b := q.one("A"), q.one("B")
 		second := q.join(a.user)
-		q.settle()
+		q.meetFor(time.Second) // all hear of those who joined after them
 		q.in = rooms.BuiltIn(a.session().Cfg)
 		for lat := range 3 {
 			q.broadcast("A", float64(lat), q.ids("BC"))
