@@ -50,7 +50,12 @@ func TestExerciseWithProcesses(t *testing.T) {
 
 func newProcesses(t *testing.T, p exercise.Plan) *processes {
 	s := linkemu.Scenario{Seed: p.Seed, Nets: []linkemu.Net{{Name: "air", Subnet: "10.77.1.0/24", Duplex: "half", KeyMS: float64(p.Keying.Milliseconds())}}}
-	for i := range p.Nodes + 1 {
+	return startProcesses(t, s, p.Nodes+1, p.TAK)
+}
+
+// startProcesses adds so many nodes to the nets of a scenario. The first founds the network.
+func startProcesses(t *testing.T, s linkemu.Scenario, nodes int, tak bool) *processes {
+	for i := range nodes {
 		s.Nodes = append(s.Nodes, exercise.Name(i))
 	}
 	f, rig := &processes{world: netns.New(t, s)}, scenario.NewRig(t)
@@ -58,7 +63,7 @@ func newProcesses(t *testing.T, p exercise.Plan) *processes {
 		b := rig.Alone(name, scenario.Binary(t), exercise.Addr(i).String(), f.world.Node(name).Do)
 		_, err := b.Init(t.Context())
 		var settings []byte
-		if p.TAK {
+		if tak {
 			settings = []byte("[atak]\nenabled = true\n")
 		}
 		rig.Must(errors.Join(err, os.WriteFile(b.Dir+"/outrider.toml", settings, 0o600)))

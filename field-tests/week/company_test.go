@@ -11,7 +11,6 @@ import (
 
 	"outrider/field-tests/exercise"
 	"outrider/node"
-	"outrider/node/config"
 )
 
 // fastNet is the rate from which nodes use links. In virtual time those do not cross the channel.
@@ -40,7 +39,6 @@ func newCompany(ctx context.Context, dir string, p exercise.Company, pool realTi
 		equip := b.adjustOptions
 		b.adjustOptions = func(o *node.Options, l *nodeRun) {
 			equip(o, l)
-			o.Config.ATAK.ShareWith = config.Default().ATAK.ShareWith
 			interfaces := c.interfaces(i)
 			o.Around.Interfaces = func() []node.Interface { return interfaces }
 		}
