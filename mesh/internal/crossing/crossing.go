@@ -14,11 +14,11 @@ import (
 	"outrider/mesh/internal/limit"
 )
 
-// Shares of a channel, per mille.
+// Shares of a channel, per mille. Each is divided among its nodes, since any may be a bridge.
 const (
-	messageShare  = 20  // for the spare messages of one bridge
-	receiptShare  = 3   // for its spare receipts, most of which stay until they expire
-	positionShare = 250 // for positions, divided among all nodes on the channel
+	messageShare  = 40  // for spare messages
+	receiptShare  = 6   // for spare receipts
+	positionShare = 250 // for positions
 )
 
 // Loads of a channel, in per cent.
@@ -37,6 +37,8 @@ const (
 	loadPause = 2 * time.Second
 	// itemOverhead is the bytes that frame, repair and purge add to an item.
 	itemOverhead = 200
+	// maxSpareParts bounds the division of the spare shares, which are too small for many parts.
+	maxSpareParts = 8
 	// maxWaiting bounds the items in a queue. Further ones enter at once.
 	maxWaiting = 1 << 16
 
@@ -270,7 +272,7 @@ func (q *Queue) admitSpares(now time.Duration, c Channel, spares *spareQueue, pe
 		if c.Load >= spareLoad {
 			return now + loadPause
 		}
-		spares.airtime.Charge(now, c.cost(w.Item, perMille))
+		spares.airtime.Charge(now, c.cost(w.Item, perMille)*time.Duration(min(max(c.Nodes, 2), maxSpareParts)))
 		w.moveTo(&q.ready)
 	}
 	return never
