@@ -55,7 +55,7 @@ help:
 	@echo 'make run            build, then show three nodes at work and a squad on one radio channel; stays up until Ctrl-C'
 	@echo 'make test           the quick tests of all packages; after a change, only those that it affects'
 	@echo 'make gate           what CI runs (.ci/run): make test, linters, released names, and a few stories with whole nodes'
-	@echo 'make test-all       all stages, about an hour (also: make field-short); field-tests/README.md lists them, each a target of its own'
+	@echo 'make test-all       all stages, about 80 minutes (also: make field-short); field-tests/README.md lists them, each a target of its own'
 	@echo 'make check          the stages of test-all that start no node process'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
 	@echo 'make field          all field tests, hours: also every race test, crowds on one wire, updates of the service, voice over radios'
