@@ -135,7 +135,7 @@ func (m *Map) Witnesses(readers []identity.NodeID) (witnesses []Name) {
 }
 
 // needed returns the nets on the paths to the readers, or nil if one has no path. A reader who is
-// not in contact may be listening on any net that has heard it. If no channel has, its radio may
+// not in contact may be listening on any channel that has heard it. If none has, its radio may
 // have been silent from the start, so this node's own channels count too.
 func (m *Map) needed(readers []identity.NodeID) map[*view]bool {
 	if m == nil || len(readers) == 0 {
@@ -153,9 +153,9 @@ func (m *Map) needed(readers []identity.NodeID) map[*view]bool {
 		if !s.doubtful() {
 			continue
 		}
-		heard := m.viewsOf(reader)
-		if !slices.ContainsFunc(heard, (*view).isChannel) {
-			heard = append(heard, m.viewsOwnedBy(m.self)...)
+		heard := m.channelsOf(reader)
+		if len(heard) == 0 {
+			heard = m.viewsOwnedBy(m.self)
 		}
 		for _, v := range heard {
 			nets[v] = true
@@ -165,11 +165,11 @@ func (m *Map) needed(readers []identity.NodeID) map[*view]bool {
 	return nets
 }
 
-// viewsOf returns the views in reach that have a node as their owner or as a member.
-func (m *Map) viewsOf(node Name) []*view {
+// channelsOf returns the reachable channels that have a node as their owner or as a member.
+func (m *Map) channelsOf(node Name) []*view {
 	return slices.DeleteFunc(slices.Clone(m.views), func(v *view) bool {
 		_, reached := m.best[NameOf(v.owner)]
-		return !reached || !contains(v.Present, node) && !contains(v.Absent, node) && NameOf(v.owner) != node
+		return !reached || !v.isChannel() || !contains(v.Present, node) && !contains(v.Absent, node) && NameOf(v.owner) != node
 	})
 }
 

@@ -167,6 +167,16 @@ func TestAnAbsentReaderIsWhereItWasHeard(t *testing.T) {
 	}
 }
 
+// A bridge node remembers the LAN that all were on, but nobody can be listening there.
+func TestAFormerLANDrawsNoMail(t *testing.T) {
+	u := newUnit(6, testNet{0, []int{0, 1, 2, 3, 4}}, testNet{9600, []int{3, 4, 5}})
+	u.nets[0].nodes = []int{0, 1, 2, 4}
+	u.pass(10 * time.Minute)
+	u.off[2] = true
+	u.pass(10 * time.Minute)
+	u.wantNets(t, "among those who stayed", 0, []int{1, 2}, 0)
+}
+
 func TestAReaderThatMovesReleasesWithheldMail(t *testing.T) {
 	u := company()
 	clear(u.doubts)
