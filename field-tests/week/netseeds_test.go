@@ -125,7 +125,7 @@ func companyCases() map[string]companyCase {
 	return map[string]companyCase{
 		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false, 10},
 		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false, 15},
-		"company24":   {exercise.Company24(), true, 15},
+		"company24":   {exercise.Company24(), true, 10},
 		// No radio has heard the absent node, so the bridge node sends its own part of the staff's mail.
 		"staff-off": {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false, 16},
 	}
