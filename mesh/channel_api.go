@@ -103,7 +103,7 @@ type ChannelStatus struct {
 	LossPercent int           // of the neighbours' frames
 	QueueDelay  time.Duration // how long frames wait in the radios
 	// Airtime is the channel time of all frames sent or heard, by kind: urgent, messages,
-	// positions, keys, receipts, files, overhead.
+	// positions, keys, receipts, files, overhead; and speech and calls once there were any.
 	Airtime      map[string]time.Duration
 	Backlog      int           // bundles and file blocks that wait to be sent or received
 	BacklogBytes int64         // their size, as far as it is known
@@ -122,4 +122,10 @@ type ChannelStatus struct {
 	// Keying is the airtime of each frame that does not depend on its size, on an IP channel.
 	// RateBps includes it for full frames.
 	Keying time.Duration
+
+	// SpeechPercent is how many streams of push-to-talk for all neighbours fit, in per cent. Below
+	// 100 the channel is unfit for speech. It is 0 on a packet radio.
+	SpeechPercent int
+	TalkOpen      bool // a push-to-talk channel is open at or behind this node or a neighbour
+	CallPercent   int  // of the airtime that calls take now
 }

@@ -21,9 +21,10 @@ const (
 	coverPeriod = 500 * time.Millisecond
 )
 
-var airtimeKinds = [broadcast.Classes + 1]string{
+var airtimeKinds = [broadcast.Uses]string{
 	broadcast.Urgent: "urgent", broadcast.Mail: "messages", broadcast.Live: "positions", broadcast.Control: "keys", broadcast.Receipt: "receipts",
-	broadcast.Large: "messages", broadcast.File: "files", broadcast.Kept: "messages", broadcast.Classes: "overhead",
+	broadcast.Large: "messages", broadcast.File: "files", broadcast.Kept: "messages",
+	broadcast.OverheadUse: "overhead", broadcast.TalkUse: "speech", broadcast.CallUse: "calls",
 }
 
 // A channelPort is how other goroutines reach the one that serves a channel.
@@ -77,7 +78,11 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 		c.BacklogAge = st.BacklogAge
 		c.Airtime, c.Neighbours = map[string]time.Duration{}, slices.Clone(c.Neighbours)
 		c.LoadByKind, c.MessageAge = map[string]int{}, st.MessageAge
+		c.CallPercent = st.Calls
 		for class, d := range st.Airtime {
+			if class > broadcast.OverheadUse && d == 0 {
+				continue
+			}
 			c.Airtime[airtimeKinds[class]] += d
 			c.LoadByKind[airtimeKinds[class]] += st.LoadByClass[class]
 		}
@@ -124,6 +129,9 @@ func (s *Shell) ServeChannel(ctx context.Context, c ChannelConfig) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d := newChannelDriver(ctx, s, c)
+	if d.talk != nil {
+		defer d.talk.handler.Detach()
+	}
 	s.mu.Lock()
 	if s.state != shellRunning {
 		s.mu.Unlock()

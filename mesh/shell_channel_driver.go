@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
 	"outrider/mesh/internal/frameauth"
@@ -20,6 +21,7 @@ type channelDriver struct {
 	host     *channelHost
 	packet   *packetHost // nil on an IP channel
 	port     *channelPort
+	talk     *channelTalk // nil on a packet radio, and if nothing consumes live traffic
 
 	overhead int      // of authentication
 	pending  [][]byte // frames of auth that wait for a packet radio
@@ -59,6 +61,11 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 			Period: func() time.Duration { return d.engine.FramePeriod() },
 			Met:    func(name uint32) { d.engine.Met(d.now(), broadcast.Name(name)) },
 		}
+	}
+	if live, ok := s.cfg.Live.(cla.SharedLive); ok && c.Packet == nil {
+		d.talk = &channelTalk{port: talkPort{wake: d.port.wake}, host: d.host, stated: map[broadcast.Name]identity.NodeID{}}
+		d.talk.handler = live.AttachShared(&d.talk.port)
+		engine.Listener = d.talk
 	}
 	if c.Gate != nil {
 		engine.Gate = func(size int, urgent bool) time.Duration { return c.Gate(size+d.overhead, urgent) }
@@ -168,8 +175,14 @@ func (d *channelDriver) transmit() time.Duration {
 	if d.packet != nil {
 		poll = d.pollPacket
 	}
+	if d.talk != nil {
+		d.talk.feed(d.now(), d.engine)
+	}
 	frames, next := poll()
 	d.send(frames)
+	if d.talk != nil {
+		next = min(next, d.talk.report(d.now(), d.engine))
+	}
 	if d.engine.Withholds() {
 		next = min(next, d.covered+coverPeriod)
 	}
@@ -285,6 +298,10 @@ func (d *channelDriver) publish() {
 	d.port.stats, d.port.answering = stats, answering
 	c := &d.port.status
 	c.Held = d.engine.Held()
+	if d.talk != nil {
+		c.SpeechPercent = d.talk.status.Streams
+		c.TalkOpen = d.talk.announces || len(d.talk.stated) > 0
+	}
 	c.Tx = d.tx
 	c.Rx = d.rx
 	c.Rejected = d.malformed + d.auth.Rejected()

@@ -8,7 +8,6 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/frame"
-	"outrider/mesh/internal/link"
 )
 
 // liveQueueBytes is the length of a link's send queue above which live packets, the real-time
@@ -54,13 +53,16 @@ func (s *Shell) lend(l *shellLink, theirs frame.State) {
 }
 
 // A liveOnlyChannel is a link that carries only calls, to a neighbour with which this node also
-// shares a broadcast channel. Its Yield slows down the broadcast channel.
+// shares a broadcast channel. It implements cla.MeteredSide.
 type liveOnlyChannel struct{ sideChannel }
 
-func (d liveOnlyChannel) Yield(rate int) {
+// Yield does nothing: the link carries no files, and the channel learns from Carried what is left.
+func (liveOnlyChannel) Yield(int) {}
+
+func (d liveOnlyChannel) Carried(packets, bytes int) {
 	d.s.onChannels(func(c *channelDriver) {
-		if _, shared := c.host.contacts[d.Peer()]; shared {
-			c.engine.Yield(c.now()+link.YieldFor, int64(rate/8))
+		if name, shared := c.host.contacts[d.Peer()]; shared && c.packet == nil {
+			c.engine.Linked(c.now(), name, packets, bytes)
 		}
 	})
 }

@@ -34,8 +34,8 @@ type short uint64
 
 func shortOf(id identity.NodeID) short { return short(binary.BigEndian.Uint64(id[:])) }
 
-// A Bus routes the frames of all topics on one node. It implements cla.Live and is safe for
-// concurrent use.
+// A Bus routes the frames of all topics on one node. It implements cla.Live and cla.SharedLive,
+// and is safe for concurrent use.
 type Bus struct {
 	cfg       Config
 	self      short
@@ -45,6 +45,7 @@ type Bus struct {
 	mu         sync.Mutex // guards the fields below, and all links and members
 	ended      bool       // Run has ended
 	links      []*link
+	media      []*medium
 	needTick   []*link // links to tick before the lock is released
 	members    map[Topic][]*Member
 	joins      uint64 // number of calls of Join that succeeded
@@ -148,6 +149,12 @@ func (b *Bus) settle(now hop.Time) {
 	}
 	for _, l := range b.links {
 		l.sendAdverts(now)
+	}
+	if len(b.media) > 0 {
+		shared := b.sharedTopics()
+		for _, m := range b.media {
+			m.announce(shared)
+		}
 	}
 	if len(topics) > 0 {
 		b.flows.version++

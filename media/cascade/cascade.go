@@ -6,6 +6,8 @@
 // it. [Bus.Join] subscribes the node to a [Topic] and returns a [Member], which sends frames to the
 // other subscribed nodes. Nodes that are not subscribed relay them.
 //
+// [Bus.JoinShared] does the same for push-to-talk, whose frames also travel on broadcast channels.
+//
 // FORMAT.md specifies the protocol between neighbours, and DESIGN.md gives the reasons.
 package cascade
 

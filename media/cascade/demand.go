@@ -2,6 +2,7 @@ package cascade
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"outrider/mesh/cla"
 )
@@ -15,6 +16,9 @@ type Demand struct {
 	Local bool
 	// Nodes lists the other reachable subscribers by the first 8 bytes of their IDs.
 	Nodes []uint64
+	// Shared reports that broadcast channels carry the topic without links. Links are then needed
+	// only to reach nodes of earlier releases.
+	Shared bool
 }
 
 // Tag returns the first 4 bytes of the topic, as an abbreviation.
@@ -38,13 +42,17 @@ func (b *Bus) Demands(onDemand func(cla.Info) bool) (out []Demand) {
 	for t, nodes := range b.table.in {
 		d := all[t]
 		for node, r := range nodes {
-			d.Local = d.Local || !onDemand(r.next.side.Info())
+			d.Local = d.Local || r.next.medium == nil && !onDemand(r.next.side.Info())
 			d.Nodes = append(d.Nodes, uint64(node))
 		}
 		all[t] = d
 	}
+	shared := b.sharedTopics()
+	if slices.ContainsFunc(b.media, func(m *medium) bool { return m.status.NeedsLinks }) {
+		clear(shared)
+	}
 	for t, d := range all {
-		d.Topic = t
+		d.Topic, d.Shared = t, shared[t]
 		out = append(out, d)
 	}
 	return out

@@ -65,15 +65,17 @@ type ownKey struct {
 type flow struct {
 	flowID
 	kind
-	from identity.NodeID // the origin's full ID
-	own  bool            // originates at this node
-	to   short           // destination of an own, directed flow
+	from   identity.NodeID // the origin's full ID
+	own    bool            // originates at this node
+	shared bool            // it is an own flow of a shared topic
+	to     short           // destination of an own, directed flow
 
 	seq         uint16          // last sequence number sent on an own flow
 	seen        datagram.Window // sequence numbers received, to drop duplicates
 	lastUsed    hop.Time
 	feeds       []*feed
 	branches    []*branch
+	casts       []cast
 	deliverHere bool        // this node is one of the destinations
 	version     uint64      // flows.version when the branches were planned; 0 forces a new plan
 	kept        []keptFrame // recent control frames, for Replay
@@ -83,8 +85,9 @@ type flow struct {
 type feed struct {
 	flow  *flow
 	link  *link
-	label uint64  // chosen by the neighbour
-	to    []short // destinations that the neighbour asks this node to serve
+	label uint64   // chosen by the neighbour
+	to    []short  // destinations that the neighbour asks this node to serve
+	heard hop.Time // on a medium: when the last frame came
 }
 
 // A branch is a flow's output to one neighbour.
@@ -157,7 +160,7 @@ func (l *link) handleOpening(now hop.Time, o opening) {
 		f = &flow{flowID: id, kind: o.kind, from: o.origin}
 		b.flows.all[id] = f
 	}
-	d := &feed{f, l, o.label, o.to}
+	d := &feed{flow: f, link: l, label: o.label, to: o.to}
 	l.feeds[o.label] = d
 	l.feedTargets += len(o.to)
 	f.feeds = append(f.feeds, d)
@@ -260,7 +263,7 @@ func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) {
 
 // forward sends a frame on every branch except that of the link it came from, delivers it to local
 // members, and keeps it for Replay if it is a control frame. The result is false if a congested
-// link dropped a control frame.
+// link dropped a control frame, or a medium had no room for a voice frame.
 func (b *Bus) forward(now hop.Time, f *flow, from *link, seq uint16, data []byte) (room bool) {
 	f.lastUsed, room = now, true
 	if f.version != b.flows.version {
@@ -274,6 +277,9 @@ func (b *Bus) forward(now hop.Time, f *flow, from *link, seq uint16, data []byte
 		default:
 			br.sendMedia(now, seq, data)
 		}
+	}
+	for _, c := range f.casts {
+		room = c.send(f, from, seq, data) && room
 	}
 	k := keptFrame{at: now, seq: seq, data: data}
 	b.deliver(now, f, &k)
@@ -361,7 +367,10 @@ func (b *Bus) targets(f *flow) (to []short) {
 			to = append(to, f.to)
 		}
 	default:
-		for node := range in {
+		for node, r := range in {
+			if f.shared && r.rate < VoiceRate {
+				continue
+			}
 			if !f.class.video() || b.wanted(f, node) {
 				to = append(to, node)
 			}
@@ -378,12 +387,13 @@ func (b *Bus) plan(now hop.Time, f *flow) {
 	f.version, f.deliverHere = b.flows.version, false
 	byLink := map[*link][]short{}
 	for _, node := range b.targets(f) {
-		if r := b.table.best[node]; node == b.self {
+		if r := b.routeFor(f.topic, node); node == b.self {
 			f.deliverHere = true
 		} else if r != nil && !r.next.closed && r.next.peer != f.origin && len(byLink[r.next]) < maxNodes {
 			byLink[r.next] = append(byLink[r.next], node)
 		}
 	}
+	f.casts = planCasts(byLink)
 	f.branches = slices.DeleteFunc(f.branches, func(br *branch) bool {
 		to := byLink[br.link]
 		delete(byLink, br.link)

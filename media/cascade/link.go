@@ -8,6 +8,7 @@ import (
 	"outrider/media/cascade/internal/hop"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/datagram"
+	"outrider/mesh/identity"
 )
 
 // A doubt is a message that reports that a node has stopped answering.
@@ -22,8 +23,10 @@ type link struct {
 	bus       *Bus
 	side      cla.Side
 	peer      short
-	hop       *hop.Hop      // the protocol on this link
-	lane      datagram.Lane // its datagram channel, or nil
+	medium    *medium         // if set, the neighbour is on this broadcast channel, and the link has no side or hop
+	node      identity.NodeID // set with medium
+	hop       *hop.Hop        // the protocol on this link
+	lane      datagram.Lane   // its datagram channel, or nil
 	timer     alarm
 	needsTick bool // the link is in Bus.needTick
 	closed    bool

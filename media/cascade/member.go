@@ -18,6 +18,7 @@ type Member struct {
 	bus    *Bus
 	topic  Topic
 	number uint64 // increases with each Join
+	shared bool   // it was made by JoinShared
 	h      Handler
 	wake   chan struct{} // signals the goroutine that calls h
 
@@ -31,7 +32,15 @@ type Member struct {
 
 // Join subscribes to a topic. The subscription is advertised to all nodes of the network, so join
 // only while somebody is listening. A node may join the same topic several times.
-func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
+func (b *Bus) Join(t Topic, h Handler) (*Member, error) { return b.join(t, h, false) }
+
+// JoinShared is Join for a push-to-talk channel: a topic without video, in which one node at a time
+// sends a few voice frames a second to all. On a broadcast channel its frames are sent once for
+// all neighbours, and need no links. Frames for all skip the nodes whose Way carries no voice. All
+// nodes must join a topic in the same way, except those of earlier releases.
+func (b *Bus) JoinShared(t Topic, h Handler) (*Member, error) { return b.join(t, h, true) }
+
+func (b *Bus) join(t Topic, h Handler, shared bool) (*Member, error) {
 	now := b.lock()
 	defer b.flushAndUnlock(now)
 	switch {
@@ -41,7 +50,7 @@ func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 		return nil, ErrTopics
 	}
 	b.joins, b.lastJoin = b.joins+1, now
-	m := &Member{bus: b, topic: t, number: b.joins, h: h, wake: make(chan struct{}, 1), wants: map[short]map[videoStream]bool{}}
+	m := &Member{bus: b, topic: t, number: b.joins, shared: shared, h: h, wake: make(chan struct{}, 1), wants: map[short]map[videoStream]bool{}}
 	b.members[t] = append(b.members[t], m)
 	b.reconsider(b.self)
 	m.updateReach()
@@ -52,6 +61,11 @@ func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 	}
 	go m.serve()
 	return m, nil
+}
+
+// isShared reports whether this node has joined a topic with JoinShared.
+func (b *Bus) isShared(t Topic) bool {
+	return slices.ContainsFunc(b.members[t], func(m *Member) bool { return m.shared })
 }
 
 // Leave ends the subscription. A call of the handler may still be running when it returns.
@@ -146,10 +160,10 @@ func (m *Member) updateReach() {
 
 // Send sends a frame without blocking. Voice and video frames for which a link has no capacity are
 // dropped silently. ErrBusy means that a control frame was dropped on at least one link of this
-// node.
+// node, or that a broadcast channel of this node has no room for a voice frame.
 func (m *Member) Send(f Frame) error {
 	switch {
-	case f.Class > VideoHigh:
+	case f.Class > VideoHigh || m.shared && f.Class.video():
 		return ErrClass
 	case len(f.Data) == 0 || len(f.Data) > MaxControl || f.Class != Control && len(f.Data) > MaxMedia:
 		return ErrSize
@@ -173,6 +187,7 @@ func (b *Bus) send(now hop.Time, key ownKey, data []byte) error {
 			return ErrStreams
 		}
 		f = &flow{flowID: flowID{b.self, rand.Uint32()}, kind: key.kind, from: b.cfg.Self, own: true, to: key.to, seq: uint16(rand.Uint32())}
+		f.shared = b.isShared(key.topic)
 		for b.flows.all[f.flowID] != nil {
 			f.id++
 		}

@@ -142,6 +142,9 @@ func (b *Bus) expireRoutes(now hop.Time) hop.Time {
 // acknowledgement take, plus a penalty for a slow link, whose capacity others need too.
 func (l *link) cost() int {
 	c := 10 + int(l.rtt.Milliseconds()) + 20_000_000/l.rate
+	if l.medium != nil { // cheaper than a link over the same channel, since all neighbours share it
+		c = 10 + 10_000_000/int(max(l.medium.status.RateBps, 100))
+	}
 	if l.rate < VoiceRate {
 		c += thinCost
 	}
@@ -152,7 +155,8 @@ func (l *link) cost() int {
 }
 
 // bestRoute returns the cheapest route to node, or nil if there is none. It skips routes that
-// pass through this node. On a tie it keeps the current route's next hop.
+// pass through this node. On a tie it keeps the current route's next hop. A route over a medium
+// has shared topics only, so it gives way to a link's route with further topics.
 func (b *Bus) bestRoute(node short, current *route) *route {
 	if node == b.self {
 		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics(), freshUntil: b.lastJoin + freshFor}
@@ -168,15 +172,25 @@ func (b *Bus) bestRoute(node short, current *route) *route {
 			next, least = l, c
 		}
 	}
+	shared := b.sharedRoute(node, nil)
 	if next == nil {
-		return nil
+		return shared
 	}
-	r := next.routes[node]
-	w := way{cost: min(least, maxCost), rate: min(r.rate, next.rate/100*100), rtt: min(r.rtt+next.rtt, maxRTT)}
-	if next.peer != node {
-		w.via = append([]uint32{mark(next.peer)}, r.via...)
+	linked := next.extend(next.routes[node])
+	needsLink := func(t Topic) bool { return !slices.Contains(shared.topics, t) }
+	if shared != nil && shared.cost <= linked.cost && !slices.ContainsFunc(linked.topics, needsLink) {
+		return shared
 	}
-	return &route{node: r.node, way: w, topics: r.topics, freshUntil: r.freshUntil, next: next}
+	return linked
+}
+
+// extend returns one of the neighbour's routes as a route of this node.
+func (l *link) extend(r *route) *route {
+	w := way{cost: min(r.cost+l.cost(), maxCost), rate: min(r.rate, l.rate/100*100), rtt: min(r.rtt+l.rtt, maxRTT)}
+	if l.peer != shortOf(r.node) {
+		w.via = append([]uint32{mark(l.peer)}, r.via...)
+	}
+	return &route{node: r.node, way: w, topics: r.topics, freshUntil: r.freshUntil, next: l}
 }
 
 // chooseRoutes updates the stale entries of the table, and returns the affected topics.

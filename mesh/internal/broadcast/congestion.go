@@ -75,7 +75,8 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		r.rate = packRate(m.rate)
 	}
 	i := slices.IndexFunc(e.echoes, func(x echo) bool { return x.to == n.name })
-	switch needed := (h.busy != 0 || paired) && (r.size > 0 || r.rate > 0) || h.flags&flagEchoWanted != 0; {
+	sending := h.busy != 0 || paired || now < n.stream.spoke+lateAfter
+	switch needed := sending && (r.size > 0 || r.rate > 0) || h.flags&flagEchoWanted != 0; {
 	case needed && i >= 0:
 		e.echoes[i].record = r
 	case needed && now >= n.echoed:
@@ -116,6 +117,7 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	if r.size > 0 {
 		drain := min(e.meter.air(max(flight-2*e.frameSize(), 0)), 30*time.Second) // some has gone since
 		n.echoes.Charge(now, 3*drain)
+		e.talk.waited(now, time.Duration(r.size)*time.Millisecond)
 		e.pacer.congested(now, drain, e.timing().rtt)
 	}
 }

@@ -19,6 +19,8 @@
 // All three need a channel that still carries broadcasts. So the sender of an urgent message
 // also waits for confirmations, and has the medium try its other methods if one is missing.
 //
+// An IP channel also carries the live traffic of push-to-talk: see Engine.Say.
+//
 // On a packet radio (see Packet) a budget takes the place of congestion control.
 //
 // mesh/BROADCAST.md has the wire format.

@@ -17,6 +17,8 @@ type Config struct {
 	// Gate returns how long a frame has to wait. It may be nil.
 	Gate   func(size int, urgent bool) time.Duration
 	Packet *Packet // nil for an IP channel
+	// Listener receives the neighbours' talk. It is nil if this node takes no part in talk.
+	Listener Listener
 }
 
 // An Engine is one node on one channel. It is not safe for concurrent use.
@@ -29,6 +31,8 @@ type Engine struct {
 	pacer pacer
 	near  neighbours
 	inventory
+	talk  talker
+	calls callMeter
 
 	gate, urgentGate gate
 	budget           budget // of a packet radio
@@ -66,6 +70,7 @@ func New(now Time, c Config) *Engine {
 	e := &Engine{
 		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now,
 		meter: newMeter(c.Rate, c.Overhead, c.FrameSize), pacer: pacer{share: maxShare}, near: neighbours{due: never},
+		talk: newTalker(), calls: callMeter{since: -never},
 	}
 	if c.Packet != nil {
 		e.meter.known = c.Packet.Airtime
@@ -289,7 +294,7 @@ func (e *Engine) Fetch(now Time, class Class, keys []Key) {
 // SetArchive says whether this node serves a compliance archive.
 func (e *Engine) SetArchive(on bool) { e.archive = on }
 
-// Yield limits bulk traffic to so many bytes a second until a time, for the sake of a call.
+// Yield limits bulk traffic to so many bytes a second until a time, for the sake of speech or a call.
 func (e *Engine) Yield(until Time, rate int64) { e.pacer.call, e.pacer.callRate = until, rate }
 
 // Forget drops a neighbour at once.
@@ -304,6 +309,7 @@ func (e *Engine) Forget(name Name) {
 func (e *Engine) confirm(n *neighbour, on bool) {
 	if n.confirmed != on {
 		n.confirmed = on
+		e.endStream(n)
 		e.host.Contact(n.name, on)
 	}
 }
@@ -354,19 +360,20 @@ type Stats struct {
 	Load, Loss   int   // per cent
 	QueueDelay   time.Duration
 	Keying       time.Duration
-	Airtime      [Classes + 1]time.Duration // content by class, then overhead
+	Airtime      [Uses]time.Duration
 	Backlog      int
 	BacklogBytes int64
 	BacklogAge   time.Duration
 	MessageAge   time.Duration // BacklogAge of Urgent and Mail alone
-	LoadByClass  [Classes + 1]int
+	LoadByClass  [Uses]int
+	Calls        int          // per cent that calls take now
 	Waiting      [Classes]int // to be sent
 }
 
 // Stats returns the measurements.
 func (e *Engine) Stats(now Time) Stats {
 	s := Stats{Rate: e.meter.rate, Load: e.meter.loadPercent(now), Loss: e.meter.lossPercent(), QueueDelay: e.meter.queue, Keying: e.meter.keyingTime(), Airtime: e.meter.airtime}
-	s.LoadByClass = e.meter.loadByClass(now)
+	s.LoadByClass, s.Calls = e.meter.loadByClass(now), e.CallShare(now)
 	count := func(class Class, since Time, size int) {
 		if class <= Mail {
 			s.MessageAge = max(s.MessageAge, now-since)

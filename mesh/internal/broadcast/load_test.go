@@ -13,7 +13,7 @@ func TestLoadByClassForgetsEarlierTraffic(t *testing.T) {
 			m.used(now, 500, payload)
 		}
 	}
-	if got, want := m.loadByClass(now), [Classes + 1]int{Mail: 40, Classes: 10}; got != want {
+	if got, want := m.loadByClass(now), [Uses]int{Mail: 40, Classes: 10}; got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

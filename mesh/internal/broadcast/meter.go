@@ -34,13 +34,23 @@ type meter struct {
 	queue time.Duration // moving average
 	loss  int           // moving average, in parts of lossUnit
 
-	airtime  [Classes + 1]time.Duration // the last is overhead
-	recent   time.Duration              // airtime, decaying over the window
-	recentBy [Classes + 1]time.Duration // the same, divided as airtime is
+	airtime  [Uses]time.Duration
+	recent   time.Duration       // airtime, decaying over the window
+	recentBy [Uses]time.Duration // the same, divided as airtime is
 	recentAt Time
 }
 
+// Airtime is counted for the content of each class, and for these uses.
 const (
+	OverheadUse = int(Classes) + iota
+	TalkUse
+	CallUse
+	Uses // how many there are, with the classes
+)
+
+const (
+	smallestFullFrame = 640 // bytes, unless the medium carries less
+
 	minKeying  = 10 * time.Millisecond // less cannot be told from jitter
 	lossUnit   = 100_000
 	loadWindow = 30 * time.Second
@@ -63,10 +73,16 @@ func (m *meter) air(size int) time.Duration {
 }
 
 // frameSize keeps a frame to about 0.6 s, which is how long FLASH may wait for it.
-func (m *meter) frameSize() int { return min(m.largest, max(int(m.rate*6/10), 640)) }
+func (m *meter) frameSize() int { return min(m.largest, max(int(m.rate*6/10), smallestFullFrame)) }
 
 func (m *meter) atRate(size int) time.Duration {
 	return time.Duration(size+m.overhead) * time.Second / time.Duration(m.rate)
+}
+
+// airOfPackets is the channel time of packets that are no frames. Their size includes all headers.
+func (m *meter) airOfPackets(packets, size int) time.Duration {
+	full, keying := m.frameSize(), m.keyingTime()
+	return time.Duration(packets)*keying + (m.atRate(full)-keying)*time.Duration(size)/time.Duration(full+m.overhead)
 }
 
 // keyingTime is the airtime of a frame that does not depend on its size. It is never quite that of
@@ -146,18 +162,25 @@ func (m *meter) lossPercent() int { return m.loss * 100 / lossUnit }
 // used counts a frame that was sent or heard.
 func (m *meter) used(now Time, size int, payload usage) {
 	rest := m.air(size)
-	for class, d := range m.recentBy {
-		m.recentBy[class] = m.decayed(now, d)
-	}
-	m.recent, m.recentAt = m.decayed(now, m.recent)+rest, now
 	for class, n := range payload {
 		d := min(time.Duration(n)*time.Second/time.Duration(m.rate), rest)
-		m.airtime[class] += d
-		m.recentBy[class] += d
+		m.usedFor(now, class, d)
 		rest -= d
 	}
-	m.airtime[Classes] += rest
-	m.recentBy[Classes] += rest
+	m.usedFor(now, OverheadUse, rest)
+}
+
+// usedFor counts airtime for a class or another use.
+func (m *meter) usedFor(now Time, use int, air time.Duration) {
+	if now != m.recentAt {
+		for i, d := range m.recentBy {
+			m.recentBy[i] = m.decayed(now, d)
+		}
+		m.recent, m.recentAt = m.decayed(now, m.recent), now
+	}
+	m.recent += air
+	m.recentBy[use] += air
+	m.airtime[use] += air
 }
 
 func (m *meter) decayed(now Time, d time.Duration) time.Duration {
@@ -170,7 +193,7 @@ func (m *meter) loadPercent(now Time) int {
 }
 
 // loadByClass divides the load, in percentage points.
-func (m *meter) loadByClass(now Time) (load [Classes + 1]int) {
+func (m *meter) loadByClass(now Time) (load [Uses]int) {
 	whole := max(m.window, m.decayed(now, m.recent))
 	for class, d := range m.recentBy {
 		load[class] = int((m.decayed(now, d)*100 + whole/2) / whole)

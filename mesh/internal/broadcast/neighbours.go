@@ -26,6 +26,9 @@ type neighbour struct {
 	hears     map[Name]Time // when it last listed them
 	archive   bool
 	silence   silence
+	talks     bool // it knows the records of talk
+	stream    stream
+	calls     callLoad
 
 	// On a packet radio:
 	unproven bool            // its last frame was not signed
@@ -104,7 +107,7 @@ func (t *neighbours) add(now Time, name Name) *neighbour {
 		t.remove(t.all[i])
 	}
 	i, _ := t.search(name)
-	t.all = slices.Insert(t.all, i, &neighbour{name: name, since: now, asked: -never, hears: map[Name]Time{}})
+	t.all = slices.Insert(t.all, i, &neighbour{name: name, since: now, asked: -never, stream: newStream(), hears: map[Name]Time{}})
 	return t.all[i]
 }
 

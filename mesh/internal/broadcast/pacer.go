@@ -22,6 +22,7 @@ type pacer struct {
 	shared   Time          // the same of all frames sent and heard
 	last     Time          // when our last frame with content went
 	lastAir  time.Duration
+	lastSize int
 	leaves   Time          // when our last frame is half out of the radio
 	rest     time.Duration // the other half
 	stalled  Time
@@ -35,9 +36,8 @@ type pacer struct {
 	stalls  int         // frames sent beyond the window
 	reacted Time        // echoes before this report congestion that is already answered
 
-	call     Time  // until when a call shares the channel
+	call     Time  // until when speech or a call shares the channel
 	callRate int64 // bytes per second that it leaves
-	callNext Time
 }
 
 func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
@@ -49,8 +49,7 @@ func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
 
 // sentData notes a frame with content.
 func (p *pacer) sentData(now Time, size int, air time.Duration) {
-	p.last, p.lastAir = now, air
-	p.callNext = now + time.Duration(size)*time.Second/time.Duration(max(p.callRate, minRate))
+	p.last, p.lastAir, p.lastSize = now, air, size
 	p.share = min(p.share+2, maxShare)
 }
 
@@ -110,7 +109,7 @@ func (p *pacer) ready(class Class, rivals int, yield Time, turn int) Time {
 	at := max(min(p.shared, p.last+unit*time.Duration(rivals+1)*4/3), yield)
 	at = max(min(at, p.last+unit*time.Duration(turn)), p.own, p.stalled)
 	if class > Live {
-		at = max(at, min(p.call, p.callNext))
+		at = max(at, min(p.call, p.last+time.Duration(p.lastSize)*time.Second/time.Duration(max(p.callRate, minRate))))
 	}
 	return at
 }

@@ -44,7 +44,14 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 	for class, theirs := range digest {
 		e.onDigest(now, n, Class(class), theirs)
 	}
-	e.meter.used(now, len(frame), payload)
+	if n.confirmed {
+		e.receiveTalk(now, n, records)
+	}
+	if len(records) > 0 && !slices.ContainsFunc(records, func(r record) bool { return r.kind < kindTalk }) {
+		e.meter.usedFor(now, TalkUse, e.meter.air(len(frame)))
+	} else {
+		e.meter.used(now, len(frame), payload)
+	}
 	return nil
 }
 
@@ -69,6 +76,7 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n.heard = now
 	n.interval = 2 * time.Second * time.Duration(h.interval)
 	n.archive = h.flags&flagArchive != 0
+	n.talks = h.flags&flagTalks != 0
 	n.fetching = h.fetching
 	for class := range Classes {
 		if h.busy&(1<<class) != 0 {

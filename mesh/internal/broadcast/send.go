@@ -31,11 +31,15 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if frame != nil {
 		return frame, now
 	}
+	frame, talk := e.pollTalk(now)
+	if frame != nil {
+		return frame, now
+	}
 	data := e.dataDue(now)
 	feedback := e.feedbackDue()
 	beacon := max(e.beacon, e.pacer.own)
 	if at := min(data, feedback, beacon); at > now {
-		return nil, min(next, at, confirm)
+		return nil, min(next, at, confirm, talk)
 	}
 	b := newBuilder(e.frameSize())
 	if beacon <= now {
@@ -84,7 +88,7 @@ func (e *Engine) Tidy(now Time) Time {
 			e.notices.add(notice{kind: kindHave, class: Kept, key: key, left: 1, due: now})
 		}
 	}
-	next := e.kept.due
+	next := min(e.kept.due, e.tidyTalk(now))
 	for _, n := range e.near.all {
 		next = min(next, n.expires())
 	}
@@ -129,7 +133,7 @@ func (e *Engine) dataDue(now Time) Time {
 	}
 	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
 	for _, j := range e.out.jobs {
-		at = min(at, max(j.due, ready[j.Queue]))
+		at = min(at, max(e.dueBesideLive(j), ready[j.Queue]))
 		if j.express() {
 			at = min(at, max(j.due, express))
 		}
@@ -262,8 +266,13 @@ func (e *Engine) fillDigest(now Time, b *builder) {
 	for i := range e.sets {
 		r.words = append(r.words, e.sets[i].digest)
 	}
-	if b.add(r) {
-		e.beacon = now + e.interval(now) - e.within(e.interval(now)/4)
+	if e.talk.statesHead(now) && b.room() < 4*len(r.words)+headBytes || !b.add(r) {
+		return
+	}
+	e.beacon = now + e.interval(now) - e.within(e.interval(now)/4)
+	e.fillHead(now, b)
+	if share := e.calls.share(now); share > 0 && now < e.calls.at+callReport {
+		b.add(record{kind: kindCalls, size: share})
 	}
 }
 
@@ -271,6 +280,9 @@ func (e *Engine) fillDigest(now Time, b *builder) {
 func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	if e.archive {
 		flags |= flagArchive
+	}
+	if e.cfg.Listener != nil {
+		flags |= flagTalks
 	}
 	busy := e.out.busy(now)
 	if busy != 0 && e.pacer.flight > echoEvery {
@@ -295,7 +307,11 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	if busy != 0 {
 		e.pacer.sentBulk(size+e.cfg.Overhead, air, 2*echoEvery+int(e.meter.rate/4))
 	}
-	e.meter.used(now, size, b.payload)
+	if b.talk {
+		e.meter.usedFor(now, TalkUse, air)
+	} else {
+		e.meter.used(now, size, b.payload)
+	}
 	e.in.jitter = e.rand.Int64N(1024)
 	return b.buf
 }

@@ -20,6 +20,7 @@ const (
 	flagArchive    = 1 << 1 // the sender serves a compliance archive
 	flagEchoWanted = 1 << 2 // much is in flight: one hearer is to say how far it has come
 	flagRedundant  = 1 << 3 // sent by every method of the medium, as the answers should be
+	flagTalks      = 1 << 4 // the sender knows the records of talk
 )
 
 var errMalformed = errors.New("broadcast: malformed frame")
@@ -67,6 +68,12 @@ const (
 	kindState
 	kindOffer
 	kindConfirm
+	kindTalk
+	kindHead
+	kindMissing
+	kindDirect
+	kindGot
+	kindCalls
 	kinds
 )
 
@@ -75,7 +82,7 @@ func (k kind) known(packet bool) bool {
 	switch k {
 	case kindBundle, kindState, kindOffer:
 		return packet
-	case kindConfirm:
+	case kindConfirm, kindTalk, kindHead, kindMissing, kindDirect, kindGot, kindCalls:
 		return !packet
 	}
 	return k != kindPadding && k < kinds
@@ -85,7 +92,7 @@ func (k kind) known(packet bool) bool {
 type record struct {
 	kind  kind
 	class Class
-	to    Name // want (0 for anybody), sums, list, echo
+	to    Name // want (0 for anybody), sums, list, echo, missing, direct, got
 	key   Key  // whole, symbols, purge, confirm
 
 	note, data   []byte // whole, symbols; data also purge, padding
@@ -105,6 +112,11 @@ type record struct {
 	packet  bool  // it has the form of a packet radio
 	classes uint8 // state: a bit for each digest in words; size is the interval in minutes
 	archive bool  // state
+
+	// The records of talk also use seq and data. Size is the pieces that can be repaired in a
+	// head, and the per cent in calls.
+	marks   uint8  // talk, missing
+	version uint16 // head
 }
 
 // A request names an item and how many symbols of each block are missing; no counts
@@ -155,6 +167,16 @@ func (r *record) appendBody(b []byte) []byte {
 		return b
 	case kindEcho:
 		b = append(be.AppendUint16(be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq), uint16(r.size)), r.rate)
+	case kindTalk:
+		b = append(be.AppendUint16(b, r.seq), r.marks)
+	case kindHead:
+		b = be.AppendUint16(append(be.AppendUint16(b, r.seq), byte(r.size)), r.version)
+	case kindMissing:
+		b = append(be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq), r.marks)
+	case kindDirect, kindGot:
+		b = be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq)
+	case kindCalls:
+		b = append(b, byte(r.size))
 	}
 	for _, k := range r.keys {
 		b = be.AppendUint64(b, uint64(k))
@@ -189,6 +211,7 @@ type builder struct {
 
 	packet, signed bool
 	acknowledges   bool // it says that a message is held
+	talk           bool // it holds records of talk only
 }
 
 // usage is how many bytes of a frame are content, by class.
@@ -365,5 +388,29 @@ func (r *record) read(in *reader) {
 		r.seq = uint16(in.fixed(2))
 		r.size = int(in.fixed(2))
 		r.rate = uint8(in.fixed(1))
+	case kindTalk:
+		r.seq = uint16(in.fixed(2))
+		r.marks = uint8(in.fixed(1))
+		r.data = in.rest()
+		in.require(len(r.data) > 0 && len(r.data) <= smallestFullFrame)
+	case kindHead:
+		r.seq = uint16(in.fixed(2))
+		r.size = int(in.fixed(1))
+		r.version = uint16(in.fixed(2))
+	case kindMissing:
+		r.to = Name(in.fixed(4))
+		r.seq = uint16(in.fixed(2))
+		r.marks = uint8(in.fixed(1))
+		r.data = in.rest()
+	case kindDirect:
+		r.to = Name(in.fixed(4))
+		r.seq = uint16(in.fixed(2))
+		r.data = in.rest()
+	case kindGot:
+		r.to = Name(in.fixed(4))
+		r.seq = uint16(in.fixed(2))
+	case kindCalls:
+		r.size = int(in.fixed(1))
+		in.require(r.size <= 100)
 	}
 }

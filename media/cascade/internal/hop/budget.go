@@ -40,6 +40,11 @@ type budget struct {
 
 	yieldAt    Time   // when the rate left for files was last reported
 	yieldBytes uint64 // sent + heard at yieldAt
+
+	unmetered struct { // packets of both directions that a cla.MeteredSide has not been told of
+		packets, bytes int
+		since          Time
+	}
 }
 
 func (b *budget) init(info cla.Info) {
@@ -142,6 +147,22 @@ func (h *Hop) Frame(now Time, c Claim, label uint64, seq uint16, data []byte) bo
 	h.yieldToFrames(now)
 	p := binary.BigEndian.AppendUint16(binary.AppendUvarint(h.startPacket(now, h.path), label), seq)
 	return h.send(now, h.path, append(p, data...), true)
+}
+
+// meter counts a packet of either direction, and reports the sums to a metered side about once a
+// second.
+func (h *Hop) meter(now Time, bytes int) {
+	side, metered := h.side.(cla.MeteredSide)
+	if !metered {
+		return
+	}
+	u := &h.budget.unmetered
+	u.packets++
+	u.bytes += bytes
+	if now >= u.since+time.Second {
+		side.Carried(u.packets, u.bytes)
+		u.packets, u.bytes, u.since = 0, 0, now
+	}
 }
 
 // yieldToFrames tells the mesh, at most once a second, how much bandwidth the frames leave for

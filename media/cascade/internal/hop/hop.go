@@ -184,6 +184,7 @@ func (h *Hop) send(now Time, by path, items []byte, awaited bool) bool {
 		h.linkUsedAt = now
 	}
 	h.budget.charge(now, len(items)+overhead[by])
+	h.meter(now, len(items)+overhead[by])
 	h.watch.sent(sentPacket{number: h.number, at: now, leaves: h.budget.busy, bytes: h.budget.sent, awaited: awaited})
 	return true
 }
@@ -221,6 +222,7 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	}
 	o.number, o.at = number, now
 	h.budget.heard += uint64(len(items) + overhead[by])
+	h.meter(now, len(items)+overhead[by])
 	// Packets over the rate limit are skipped, except before HELLO, which is sent only once.
 	if !h.reading.AllowN(instant(now), 1) && h.greeted {
 		return
