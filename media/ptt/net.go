@@ -1,6 +1,7 @@
 package ptt
 
 import (
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -19,6 +20,10 @@ const (
 
 	resyncMin = 2 * time.Second // first interval between resync requests to a node; it doubles
 	resyncMax = time.Minute
+	// announceSlot is the time for one node's announcement on a shared radio. Announcements are
+	// spread over a slot for each node.
+	announceSlot      = 150 * time.Millisecond
+	maxAnnounceWindow = 3 * time.Second
 
 	// There are two thresholds for a route's rate. Below cascade.VoiceRate (14 kbit/s) a route
 	// is unusable, and its node gets no live audio. A usable route below thinRate, in bit/s, is
@@ -37,12 +42,15 @@ type net struct {
 
 	pages   map[ID]*Page                 // the local browsers
 	nodes   map[identity.NodeID]*node    // the other nodes that have a usable route, slow or not
-	partial bool                         // some nodes have an unusable route; their links are left free for recorded voice notes
+	partial bool                         // some nodes have an unusable route; the bus leaves their links free for voice notes
 	floor   floor.Floor[identity.NodeID] // decides who may speak
 	spurts  []*spurt                     // oldest first
 	own     *spurt                       // the local spurt that holds the floor, or nil
 	tag     uint8                        // the number that identifies the latest local spurt in datagrams
 	air     *rate.Limiter                // enforces Budget on slow routes, in bits
+
+	announceAt time.Time // when to announce the local browsers to all nodes; zero if that is not planned
+	announced  time.Time // when that was last done
 }
 
 // A node is what the local node knows about one remote node on the channel.
@@ -80,7 +88,7 @@ func (s *Station) open(in identity.Conversation) (*net, error) {
 	}
 	n := &net{Station: s, cover: c, pages: make(map[ID]*Page), nodes: make(map[identity.NodeID]*node), tag: uint8(rand.N(maxTag))}
 	n.air = rate.NewLimiter(airRate, airBurst)
-	n.topic, err = s.Bus.Join(cascade.TopicOf("ptt", in.ID[:]), cascade.Handler{
+	n.topic, err = s.Bus.JoinShared(cascade.TopicOf("ptt", in.ID[:]), cascade.Handler{
 		Frame: func(f cascade.Frame) { n.step(func() { n.handleFrame(f) }) },
 		Reach: func(ways []cascade.Way) { n.step(func() { n.handleReach(ways) }) },
 	})
@@ -120,25 +128,29 @@ func (n *net) settle() {
 		return
 	}
 	n.deliver()
-	if !n.busy && slices.ContainsFunc(n.spurts, (*spurt).busy) {
+	if !n.busy && n.needsFastTimer() {
 		n.busy = true
 		n.timer.Reset(busyTick)
 	}
 }
 
+func (n *net) needsFastTimer() bool {
+	return !n.announceAt.IsZero() || slices.ContainsFunc(n.spurts, (*spurt).busy)
+}
+
 func (n *net) tick() {
 	now := time.Now()
-	for _, o := range n.nodes {
-		if o.needsResync && !now.Before(o.resyncAt) {
-			n.requestResync(o)
-		}
+	if !n.announceAt.IsZero() && !now.Before(n.announceAt) {
+		n.announceAt, n.announced = time.Time{}, now
+		n.sendState(everybody, false)
 	}
+	n.resyncDueNodes(now)
 	n.expire(now)
 	n.repair(now)
 	for _, s := range n.spurts {
 		n.requestMissing(now, s)
 	}
-	n.busy = slices.ContainsFunc(n.spurts, (*spurt).busy)
+	n.busy = n.needsFastTimer()
 	if n.busy {
 		n.timer.Reset(busyTick)
 	} else {
@@ -157,22 +169,16 @@ func (n *net) sendControl(dest identity.NodeID, w controlMessage) {
 	}
 }
 
-// send sends a frame and, if it crosses a slow route, charges it to Budget. If some nodes have
-// an unusable route, a broadcast is instead addressed to each node with a usable one.
-func (n *net) send(f cascade.Frame) {
+// send sends a frame and, if it crosses a slow route, charges it to Budget. The result is false if a
+// radio channel has no room for it.
+func (n *net) send(f cascade.Frame) bool {
 	if len(n.nodes) == 0 {
-		return
+		return true
 	}
 	if n.isThin(f.To) {
 		n.charge(time.Now(), len(f.Data))
 	}
-	if f.To != everybody || !n.partial {
-		_ = n.topic.Send(f)
-		return
-	}
-	for f.To = range n.nodes {
-		_ = n.topic.Send(f)
-	}
+	return !errors.Is(n.topic.Send(f), cascade.ErrBusy)
 }
 
 // everybody is the zero NodeID. As a destination it means all nodes. As a spurt's origin it means
@@ -255,7 +261,7 @@ func (n *net) addPage(p *Page) error {
 
 func (n *net) removePage(p *Page) {
 	if n.own != nil && n.own.page == p.Page {
-		n.finish(false)
+		n.finish(false, len(n.own.packets))
 	}
 	delete(n.pages, p.Page)
 	n.sendControl(everybody, controlMessage{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages))})

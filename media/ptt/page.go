@@ -69,13 +69,37 @@ func (p *Page) Hand(boxes []Box) {
 			return // a browser that lacks a key requests it
 		}
 		rest := p.net.deliverBoxes(p.Listener, boxes)
-		for id, o := range p.net.nodes {
-			theirs := slices.DeleteFunc(slices.Clone(rest), func(b Box) bool { return !p.allows(o.pages[b.To].User) })
+		for dest, theirs := range p.addressBoxes(rest) {
 			for part := range slices.Chunk(theirs, boxesPerMessage) {
-				p.net.sendControl(id, controlMessage{Kind: kindBoxes, Page: p.Page, Boxes: part})
+				p.net.sendControl(dest, controlMessage{Kind: kindBoxes, Page: p.Page, Boxes: part})
 			}
 		}
 	})
+}
+
+// addressBoxes sorts the boxes for allowed remote browsers by node. Those for several nodes on slow
+// routes go to all in one message, which a shared radio carries once. Only its browser opens a box.
+func (p *Page) addressBoxes(boxes []Box) map[identity.NodeID][]Box {
+	byNode := map[identity.NodeID][]Box{}
+	var far []identity.NodeID
+	for id, o := range p.net.nodes {
+		theirs := slices.DeleteFunc(slices.Clone(boxes), func(b Box) bool { return !p.allows(o.pages[b.To].User) })
+		if len(theirs) == 0 {
+			continue
+		}
+		byNode[id] = theirs
+		if o.far() {
+			far = append(far, id)
+		}
+	}
+	if len(far) < 3 || len(boxes) > boxesPerMessage {
+		return byNode
+	}
+	for _, id := range far {
+		byNode[everybody] = append(byNode[everybody], byNode[id]...)
+		delete(byNode, id)
+	}
+	return byNode
 }
 
 // do calls the given function under the channel's lock (see net.step), unless the page has been

@@ -3,6 +3,7 @@ package ptt
 import (
 	"bytes"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -10,9 +11,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// handleReach records which nodes have a route that is fast enough for voice, and asks new ones
-// for their state. It tells a local speaker if the number of audio frames per packet must
-// change.
+// handleReach records which nodes have a route that is fast enough for voice, and exchanges
+// state with new ones. It tells a local speaker if the number of audio frames per packet must
+// change, or if no listener is left within reach of live speech.
 func (n *net) handleReach(ways []cascade.Way) {
 	before, framesBefore := n.nodes, n.framesPerPacket()
 	n.nodes = make(map[identity.NodeID]*node, len(ways))
@@ -28,43 +29,122 @@ func (n *net) handleReach(ways []cascade.Way) {
 		}
 		o.Way, n.nodes[way.Node] = way, o
 	}
+	farNewcomer := false
 	for id, o := range n.nodes {
-		if before[id] == nil {
+		switch {
+		case before[id] != nil:
+		case o.far():
+			farNewcomer = true
+		default:
 			n.requestResync(o)
 		}
 	}
+	if farNewcomer {
+		n.awaitAnnouncements()
+	}
 	n.emitListeners()
+	if n.own != nil && n.onlySlowRoutes() {
+		n.abandonSpurt()
+	}
 	if n.own != nil && n.framesPerPacket() != framesBefore {
 		n.pages[n.own.page].emit(&Event{Type: "granted", Spurt: n.own.id, Bundle: n.framesPerPacket()})
 	}
 }
 
-// requestResync asks a node for its browsers and its running spurt (the speech of one button
-// press). The request lists the local browsers, because the other node may not have noticed
-// that this one was unreachable.
-func (n *net) requestResync(o *node) {
-	o.resyncBackoff = min(max(2*o.resyncBackoff, resyncMin), resyncMax)
-	o.resyncAt = time.Now().Add(o.resyncBackoff)
-	n.sendControl(o.Node, controlMessage{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
+// onlySlowRoutes reports whether there are other listeners, but none that live speech can reach.
+func (n *net) onlySlowRoutes() bool { return n.partial && len(n.nodes) == 0 && len(n.pages) == 1 }
+
+func (n *net) announceWindow() time.Duration {
+	return min(time.Duration(max(len(n.nodes)-1, 0))*announceSlot, maxAnnounceWindow)
 }
 
-// answerResync sends a node the local browsers with their vouchers (device signatures of their
-// keys), and announces the running spurt again. It is rate-limited.
-func (n *net) answerResync(o *node) {
-	if time.Since(o.answered) < resyncMin/2 {
+// awaitAnnouncements runs when a node has appeared on a slow route. Nodes often come together, so
+// the local announcement waits for more of them, and nobody is asked before theirs are due.
+func (n *net) awaitAnnouncements() {
+	window := n.announceWindow()
+	n.announceAt = time.Now().Add(2*announceSlot + window/2 + rand.N(2*window+1))
+	for _, o := range n.nodes {
+		if o.far() && o.resyncBackoff == 0 {
+			o.resyncAt = time.Now().Add(resyncMin + 5*window)
+		}
+	}
+}
+
+// announceSoon plans to send the local state to all nodes. On slow routes that replaces an
+// exchange with each node: a shared radio carries it once for all who have come meanwhile.
+func (n *net) announceSoon() {
+	if !n.announceAt.IsZero() {
 		return
 	}
-	o.answered = time.Now()
+	window := n.announceWindow()
+	wait := max(time.Until(n.announced.Add(resyncMin/2+window)), 0)
+	n.announceAt = time.Now().Add(wait + rand.N(window+1))
+}
+
+// resyncDueNodes asks the nodes whose state is still missing. If those are most of the nodes, and
+// on slow routes, one request goes to all.
+func (n *net) resyncDueNodes(now time.Time) {
+	var far []*node
+	for _, o := range n.nodes {
+		switch {
+		case !o.needsResync || now.Before(o.resyncAt):
+		case o.far():
+			far = append(far, o)
+		default:
+			n.requestResync(o)
+		}
+	}
+	if len(far) > 1 && 2*len(far) > len(n.nodes) {
+		n.requestResync(far...)
+		return
+	}
+	for _, o := range far {
+		n.requestResync(o)
+	}
+}
+
+// requestResync asks a node for its browsers and its running spurt (the speech of one button
+// press). The request lists the local browsers, because the other node may not have noticed
+// that this one was unreachable. A request for several nodes is sent to all.
+func (n *net) requestResync(nodes ...*node) {
+	for _, o := range nodes {
+		o.resyncBackoff = min(max(2*o.resyncBackoff, resyncMin), resyncMax)
+		o.resyncAt = time.Now().Add(o.resyncBackoff)
+		if o.far() {
+			o.resyncAt = o.resyncAt.Add(2 * n.announceWindow())
+		}
+	}
+	dest := everybody
+	if len(nodes) == 1 {
+		dest = nodes[0].Node
+	}
+	n.sendControl(dest, controlMessage{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
+}
+
+// answerResync answers a node's request for the local state. It is rate-limited.
+func (n *net) answerResync(o *node) {
+	switch {
+	case o.far():
+		n.announceSoon()
+	case time.Since(o.answered) >= resyncMin/2:
+		o.answered = time.Now()
+		n.sendState(o.Node, o.needsResync) // ask again: the other node may have dropped the first request, if it did not know this node yet
+	}
+}
+
+// sendState sends the local browsers with their vouchers (device signatures of their keys), and
+// announces the running spurt again.
+func (n *net) sendState(dest identity.NodeID, ask bool) {
 	ids := slices.Collect(maps.Keys(n.pages))
 	for part := range slices.Chunk(ids, vouchersPerMessage) {
-		w := controlMessage{Kind: kindHere, Pages: ids, Ask: o.needsResync} // ask again: the other node may have dropped the first request, if it did not know this node yet
+		w := controlMessage{Kind: kindHere, Pages: ids, Ask: ask}
 		for _, id := range part {
 			w.Vouchers = append(w.Vouchers, n.pages[id].voucher)
 		}
-		n.sendControl(o.Node, w)
+		n.sendControl(dest, w)
 	}
 	if n.own != nil {
-		n.sendControl(o.Node, n.own.claim())
+		n.sendControl(dest, n.own.claim())
 	}
 }
 

@@ -84,6 +84,9 @@ type Box struct {
 	Box []byte `json:"box" cbor:"2,keyasint"`
 }
 
+// reasonSlow says that the network cannot carry the speech live.
+const reasonSlow = "slow"
+
 // An Event is a notification for a browser. API.md lists the types and their fields.
 type Event struct {
 	Type       string            `json:"type"`
@@ -94,6 +97,7 @@ type Event struct {
 	Bundle     int               `json:"bundle,omitzero"`
 	LeadMS     int64             `json:"lead_ms,omitzero"`
 	Whole      bool              `json:"whole,omitzero"`
+	Reason     string            `json:"reason,omitzero"` // of "busy" and "lost": "slow", or empty
 	Members    []Member          `json:"members,omitzero"`
 	Listeners  []Listener        `json:"listeners,omitzero"`
 	Users      []identity.UserID `json:"users,omitzero"`

@@ -26,6 +26,10 @@ func (p *Page) Press(id ID, precedence uint8) {
 			return
 		}
 		claim := floor.Claim{ID: floor.ID(id), Precedence: precedence}
+		if p.speaks[p.User] && (n.onlySlowRoutes() || precedence < alerting && !n.topic.HasRoom()) {
+			p.emit(&Event{Type: "busy", Spurt: id, Reason: reasonSlow})
+			return
+		}
 		if !p.speaks[p.User] || !p.presses.AllowN(now, 1) || !n.floor.Ask(now, claim) {
 			p.emit(&Event{Type: "busy", Spurt: id})
 			return
@@ -62,7 +66,9 @@ func (p *Page) Speak(packet []byte) {
 		}
 		s.packets = append(s.packets, packet)
 		s.ready = len(s.packets)
-		n.send(s.frame(everybody, s.ready-1))
+		if !n.send(s.frame(everybody, s.ready-1)) {
+			n.abandonSpurt()
+		}
 	})
 }
 
@@ -71,7 +77,7 @@ func (p *Page) Speak(packet []byte) {
 func (p *Page) Release(whole bool) {
 	p.do(func() {
 		if p.hasFloor() {
-			p.net.finish(whole)
+			p.net.finish(whole, len(p.net.own.packets))
 		}
 	})
 }
@@ -89,18 +95,25 @@ func (n *net) framesPerPacket() int {
 // revokeFloor takes the floor from the local speaker and tells that browser.
 func (n *net) revokeFloor() {
 	n.pages[n.own.page].emit(&Event{Type: "lost", Spurt: n.own.id})
-	n.finish(false)
+	n.finish(false, len(n.own.packets))
 }
 
-// finish ends the local spurt and announces its end.
-func (n *net) finish(whole bool) {
+// abandonSpurt takes the floor from the local speaker because the speech cannot be live. The end
+// names no packets, so that the listeners wait for the voice note and do not ask for the last ones.
+func (n *net) abandonSpurt() {
+	n.pages[n.own.page].emit(&Event{Type: "lost", Spurt: n.own.id, Reason: reasonSlow})
+	n.finish(false, 0)
+}
+
+// finish ends the local spurt and announces its end, with the packets that listeners should have.
+func (n *net) finish(whole bool, packets int) {
 	s := n.own
 	n.own = nil
 	s.over = true
 	s.whole = whole
 	s.lastActivity = time.Now()
 	n.floor.Release()
-	n.sendControl(everybody, controlMessage{Kind: kindEnd, Spurt: s.id, Count: uint16(len(s.packets)), Whole: whole})
+	n.sendControl(everybody, controlMessage{Kind: kindEnd, Spurt: s.id, Count: uint16(packets), Whole: whole})
 }
 
 // reportHeard tells a local speaker which users have played all of a spurt.

@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -19,16 +20,23 @@ import (
 // No voice fits below it.
 const liveRate = 12_000
 
+// dialTurn is the time that one node gets to link a channel to a node of an earlier release.
+const dialTurn = 10 * time.Second
+
 func liveOnly(i cla.Info) bool { return i.Features&p2p.FeatureLiveOnly != 0 }
 
-// liveLinks makes the links that calls, push-to-talk and cameras need between the
-// neighbours of a broadcast channel. They carry no mail and close when idle.
+// liveLinks makes the links that calls and cameras need between the neighbours of a broadcast
+// channel, and push-to-talk with earlier releases. They carry no mail and close when idle.
 type liveLinks struct {
+	self    radio.ShortID
 	radios  *radio.Radios
 	layers  Layers
 	demands func(onDemand func(cla.Info) bool) []cascade.Demand
 	changed chan struct{} // 1 deep
 	dials   sync.WaitGroup
+	// unreached says since when the bus has had no route to a shared topic's anchor, by topic.
+	// Only connect uses it.
+	unreached map[uint32]time.Time
 
 	mu    sync.Mutex
 	open  map[identity.NodeID]cla.Link
@@ -37,7 +45,7 @@ type liveLinks struct {
 
 func newLiveLinks(d Deps, m Member) *liveLinks {
 	return &liveLinks{
-		radios: d.Near.radios, layers: d.Layers, demands: m.Demands, changed: make(chan struct{}, 1),
+		self: radio.Short(d.Key.Public().NodeID()), radios: d.Near.radios, layers: d.Layers, demands: m.Demands, changed: make(chan struct{}, 1),
 		open: map[identity.NodeID]cla.Link{}, tries: map[identity.NodeID]*attempt{},
 	}
 }
@@ -69,27 +77,50 @@ func (l *liveLinks) has(peer identity.NodeID) bool {
 }
 
 // needed advertises this node's topics and returns the next hops to their anchors.
-func (l *liveLinks) needed() (next []radio.ShortID) {
+//
+// A shared topic needs no links and is not advertised, so its anchor is a node of an earlier
+// release. One link to that node serves the whole channel: the nodes take turns to dial until
+// the bus has a route to it.
+func (l *liveLinks) needed(now time.Time) (next []radio.ShortID) {
 	var own []uint32
+	unreached := map[uint32]time.Time{}
 	for _, d := range l.demands(liveOnly) {
-		if d.Local {
+		if d.Local && !d.Shared {
 			own = append(own, d.Tag())
 		}
 		for _, route := range l.radios.Routes(d.Tag()) {
-			if d.Local || !slices.Contains(d.Nodes, uint64(route.Anchor)) {
+			reached := slices.Contains(d.Nodes, uint64(route.Anchor))
+			if d.Shared && !reached {
+				unreached[d.Tag()] = cmp.Or(l.unreached[d.Tag()], now)
+			}
+			switch {
+			case d.Shared && (reached || now.Sub(unreached[d.Tag()]) < l.turn(d)):
+			case d.Local || !reached:
 				next = append(next, route.Next)
 			}
 		}
 	}
+	l.unreached = unreached
 	l.radios.SetTopics(own)
 	return next
+}
+
+// turn is how long this node leaves it to others to dial a shared topic's anchor. Subscribers go
+// first, by their IDs.
+func (l *liveLinks) turn(d cascade.Demand) (wait time.Duration) {
+	for _, node := range d.Nodes {
+		if !d.Local || node < uint64(l.self) {
+			wait += dialTurn
+		}
+	}
+	return wait
 }
 
 // connect dials the neighbours that are needed.
 func (l *liveLinks) connect(ctx context.Context, neighbours map[identity.NodeID]string) {
 	var next []radio.ShortID
 	if len(neighbours) > 0 {
-		next = l.needed()
+		next = l.needed(time.Now())
 	} else {
 		l.radios.SetTopics(nil)
 	}

@@ -33,7 +33,7 @@ func (e *Engine) planSpeech() speechPlan {
 	switch {
 	case empty >= 200*time.Millisecond:
 		p.packets = 3
-	case empty >= 45*time.Millisecond:
+	case empty >= 40*time.Millisecond:
 		p.packets = 2
 	}
 	p.period = time.Duration(p.packets) * speechInterval

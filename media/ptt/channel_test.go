@@ -1,0 +1,171 @@
+package ptt
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"outrider/field-tests/exercise"
+	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/mesh/memstore"
+)
+
+// An airPort is a node's radio and its trust in all others.
+type airPort struct{ port *exercise.Port }
+
+func (a airPort) Send(frame []byte) error {
+	return a.port.Send(frame, netip.MustParseAddrPort("224.0.0.214:7414"))
+}
+
+func (a airPort) Recv(ctx context.Context) ([]byte, time.Time, error) {
+	frame, _, at, err := a.port.Recv(ctx)
+	return frame, at, err
+}
+
+func (airPort) Keys() [][]byte                                   { return [][]byte{bytes.Repeat([]byte{1}, 32)} }
+func (airPort) Hello() []byte                                    { return []byte("certificate") }
+func (airPort) Admit(identity.NodeID, []byte) (time.Time, error) { return time.Time{}, nil }
+func (airPort) Held() []byte                                     { return nil }
+func (airPort) Give(identity.NodeID, []byte) ([]byte, error)     { return nil, nil }
+func (airPort) Take(identity.NodeID, []byte) error               { return nil }
+
+// A squad is stations with the real broadcast link on one emulated channel, each with a page.
+type squad struct {
+	*world
+	channel *exercise.Channel
+	pages   []*page
+}
+
+// onChannel runs a test with nodes that stand in a line and hear so many to each side.
+func onChannel(t *testing.T, nodes, reach int, r exercise.Radio, test func(*squad)) {
+	var names []string
+	for i := range nodes {
+		names = append(names, fmt.Sprint("user ", i))
+	}
+	bubble(t, names, func(w *world) {
+		s := &squad{world: w, channel: exercise.NewChannel(nodes, 1)}
+		s.channel.Tune(r, func(a, b int) bool { return max(a-b, b-a) <= reach })
+		var running sync.WaitGroup
+		w.Cleanup(running.Wait)
+		var stations []*Station
+		for i := range nodes {
+			station, air := w.row(1, lan)[0], airPort{s.channel.Open(i)}
+			agent := mesh.NewShell(mesh.ShellConfig{Self: station.Bus.Self(), Store: memstore.New(uint64(i)), Blind: true, Live: station.Bus, Log: slog.New(slog.DiscardHandler)})
+			config := mesh.ChannelConfig{Medium: air, Trust: air, Key: station.Key, FrameSize: 1252, Overhead: 42, RateBps: uint64(r.Bps)}
+			for _, run := range []func(context.Context) error{agent.Run, func(ctx context.Context) error { return agent.ServeChannel(ctx, config) }} {
+				running.Go(func() {
+					if err := run(w.Context()); err != nil {
+						w.Error(err)
+					}
+				})
+			}
+			stations = append(stations, station)
+		}
+		time.Sleep(time.Minute)
+		for i, station := range stations {
+			s.pages = append(s.pages, w.listen(station, names[i]))
+		}
+		test(s)
+	})
+}
+
+// airtime returns the channel's use during some work, and how long that took.
+func (s *squad) airtime(work func()) (air, took time.Duration) {
+	before, _ := s.channel.Counters()
+	start := time.Now()
+	work()
+	after, _ := s.channel.Counters()
+	return (after - before).Round(time.Millisecond), time.Since(start).Round(time.Millisecond)
+}
+
+// turn has a page hand out its key and speak. It returns the p95 of the packets' delay.
+func (s *squad) turn(speaker *page, id ID) time.Duration {
+	others := slices.DeleteFunc(slices.Clone(s.pages), func(p *page) bool { return p == speaker })
+	var boxes []Box
+	for _, p := range others {
+		boxes = append(boxes, Box{p.Page.Page, append(id[:], make([]byte, 44)...)})
+	}
+	start, speech := time.Now(), speaker.speaking(id, 0, 9*time.Second)
+	speaker.Hand(boxes)
+	sent := speech()
+	time.Sleep(10 * time.Second)
+	var delays []time.Duration
+	for _, p := range others {
+		p.got(id, sent)
+		keys := p.all("box", ID{})
+		if len(keys) == 0 || ID(keys[len(keys)-1].Box) != id {
+			s.Fatalf("a listener lacks the key of spurt %x", id)
+		}
+		for i, packet := range p.all("packet", id) {
+			spoken := start.Add(time.Duration(i+1) * farBundle * Frame)
+			delays = append(delays, max(packet.at.Sub(spoken), keys[len(keys)-1].at.Sub(spoken)))
+		}
+	}
+	if got := len(speaker.all("heard", id)); got < len(others)-1 {
+		s.Errorf("%d of %d listeners confirm, want all but one at least", got, len(others))
+	}
+	slices.Sort(delays)
+	return delays[len(delays)*95/100].Round(time.Millisecond)
+}
+
+func TestASquadSpeaksOnABroadcastChannel(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes, reach int
+		radio        exercise.Radio
+	}{
+		"twelve listeners": {13, 13, exercise.Radio{Bps: 32_000, Loss: .05}},
+		"24 kb/s":          {13, 13, exercise.Radio{Bps: 24_000, Loss: .05}},
+		"two at 16 kb/s":   {2, 2, exercise.Radio{Bps: 16_000, Loss: .05}},
+		"through a relay":  {5, 2, exercise.Radio{Bps: 64_000, Loss: .05}},
+		"keyed, colliding": {7, 7, exercise.Radio{Bps: 256_000, Loss: .1, Keying: 100 * time.Millisecond, Collisions: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onChannel(t, c.nodes, c.reach, c.radio, func(s *squad) {
+				air, took := s.airtime(func() { s.meet(s.pages...) })
+				time.Sleep(15 * time.Second)
+				silent, _ := s.airtime(func() { time.Sleep(100 * time.Second) })
+				var p95 []time.Duration
+				speech, period := s.airtime(func() {
+					for i := range 3 {
+						p95 = append(p95, s.turn(s.pages[i%c.nodes], ID{1, byte(i)}))
+					}
+				})
+				s.Logf("all listen after %v, with %v of airtime; silence %.1f %%; p95 %v at %d %%", took, air, silent.Seconds(), p95, 100*speech/period)
+				if silent > 6*time.Second || slices.Max(p95) > 2*time.Second {
+					s.Errorf("silence takes %.1f %% and speech is %v late (p95), want 6 %% and 2 s at most", silent.Seconds(), p95)
+				}
+			})
+		})
+	}
+}
+
+func TestTheSpeakerIsToldOfAChannelThatIsUnfit(t *testing.T) {
+	onChannel(t, 3, 3, exercise.Radio{Bps: 9600, Loss: .05}, func(s *squad) {
+		time.Sleep(time.Minute)
+		s.pages[0].Press(ID{1}, 0)
+		if got := s.pages[0].await("busy", ID{1}).Reason; got != reasonSlow {
+			s.Errorf("reason = %q, want %q", got, reasonSlow)
+		}
+	})
+}
+
+func TestTheSpeakerIsToldWhenTheRateFalls(t *testing.T) {
+	onChannel(t, 3, 3, exercise.Radio{Bps: 32_000}, func(s *squad) {
+		s.meet(s.pages...)
+		speech := s.pages[0].speaking(ID{1}, 0, 50*time.Second)
+		time.Sleep(5 * time.Second)
+		s.channel.Tune(exercise.Radio{Bps: 7200}, func(int, int) bool { return true })
+		_, took := s.airtime(func() { speech() })
+		s.Logf("told after %v", took)
+		if lost := s.pages[0].all("lost", ID{1}); len(lost) != 1 || lost[0].Reason != reasonSlow || took > 15*time.Second {
+			s.Errorf("speech ends after %v with %d lost events, want one with the reason slow within 15 s", took, len(lost))
+		}
+	})
+}
