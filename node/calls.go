@@ -3,12 +3,15 @@ package node
 import (
 	"context"
 	"net/netip"
+	"slices"
 
+	"outrider/mesh"
 	"outrider/mesh/identity"
 	"outrider/node/calls"
 	"outrider/node/cameras"
 	"outrider/node/internal/rtsp"
 	"outrider/node/nets"
+	"outrider/node/uplink"
 )
 
 // newCalls creates the service for voice and video calls.
@@ -21,6 +24,10 @@ func (n *member) newCalls() *calls.Calls {
 			return u.Name, ok
 		},
 		Session: n.session,
+		Radios: func() ([]mesh.ChannelStatus, bool) {
+			hasLink := func(o mesh.Neighbour) bool { return o.Rx > 0 && o.Peer != uplink.CoreNode } // only links count bytes
+			return n.agent.Channels(), slices.ContainsFunc(n.agent.Neighbours(), hasLink)
+		},
 	})
 }
 

@@ -2,15 +2,14 @@ package calls
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"outrider/media"
 	"outrider/media/cascade"
-	"outrider/media/rtc"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -48,31 +47,49 @@ func (c *Calls) mayCall(ctx context.Context, user, callee identity.UserID) error
 		return fmt.Errorf("call: %w", err)
 	case here:
 		return nil
-	case !c.canReach(ctx, c.node.Roster.NodesOf(callee)):
-		return media.ErrNoLink
-	case !c.supportsRemoteCalls(callee):
+	}
+	if err := c.checkRoutes(ctx, c.node.Roster.NodesOf(callee)); err != nil {
+		return err
+	}
+	if !c.supportsRemoteCalls(callee) {
 		return ErrElsewhere
 	}
 	return nil
 }
 
-// canReach reports whether a route to any of the nodes can carry a call. It waits for at most
-// media.LinkTime.
-func (c *Calls) canReach(ctx context.Context, nodes []identity.NodeID) bool {
+// checkRoutes returns nil if a route to any of the nodes can carry a call, and otherwise the
+// reason. It waits for at most media.LinkTime.
+func (c *Calls) checkRoutes(ctx context.Context, nodes []identity.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, media.LinkTime)
+	defer cancel()
+	refusals := make([]error, len(nodes))
 	var asking sync.WaitGroup
-	var found atomic.Bool
-	for _, node := range nodes {
+	for i, node := range nodes {
 		asking.Go(func() {
-			if way, ok := c.node.Bus.WayTo(ctx, node); ok && way.Rate >= rtc.CallRate {
-				found.Store(true)
+			way, _ := c.node.Bus.WayTo(ctx, node)
+			way.Node = node
+			refusals[i] = c.checkRoute(way)
+			if refusals[i] == nil {
 				cancel()
 			}
 		})
 	}
 	asking.Wait()
-	cancel()
-	return found.Load()
+	if slices.Contains(refusals, nil) {
+		return nil
+	}
+	if i := slices.IndexFunc(refusals, func(err error) bool { return errors.Unwrap(err) != nil }); i >= 0 {
+		return refusals[i] // it names a channel
+	}
+	return media.ErrNoLink
+}
+
+func (c *Calls) checkRoute(way cascade.Way) error {
+	if c.node.Radios == nil {
+		return routeRefusal(way, nil, true)
+	}
+	channels, linked := c.node.Radios()
+	return routeRefusal(way, channels, linked)
 }
 
 // handleSignal passes a received signal to the state machine. It refuses an invitation that a

@@ -19,6 +19,7 @@ import (
 	"outrider/media/cascade"
 	"outrider/media/conference"
 	"outrider/media/rtc"
+	"outrider/mesh"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -42,6 +43,8 @@ type Deps struct {
 	Roster   chat.Roster
 	Policies chat.Policies
 	Log      *slog.Logger
+	// Radios returns the shared channels, and whether the node also has ordinary links. It may be nil.
+	Radios func() (channels []mesh.ChannelStatus, linked bool)
 }
 
 // Calls runs the calls of this node's users. A nil *Calls stands for a node on which calls are

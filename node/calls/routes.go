@@ -65,6 +65,7 @@ var callClasses = []struct {
 	{media.ErrPort, http.StatusServiceUnavailable, "calls_port", "the operator can see with `outrider doctor` who has the port, or change calls.listen"},
 	{media.ErrOnePerson, http.StatusConflict, "one_person", "start a conference"},
 	{media.ErrNoLink, http.StatusConflict, "no_link", "send a voice note"},
+	{errNoAirtime, http.StatusConflict, "no_airtime", "use push-to-talk or send a voice note"},
 	{conference.ErrFull, http.StatusConflict, "conference_full", "try again when somebody has left"},
 	{conference.ErrModerator, http.StatusForbidden, "not_moderator", ""},
 	{conference.ErrOutside, http.StatusForbidden, "not_invited", ""},
@@ -93,7 +94,7 @@ func Routes(c Service) (t httpd.Table) {
 		Text: "Takes `to`, `id`, `commit` and `random`. The caller chooses `id`, 16 random bytes in base32. `commit` is " +
 			"`SHA-256(\"outrider/v1/call-commit\\0\" ‖ id ‖ key)` in base64url without padding. `random` is 32 random bytes that " +
 			"both ends mix into the keys. A client that sends none gets none, and neither end mixes any in. The errors are " +
-			"`409` with `no_link`, `elsewhere`, `in_call`, `one_person` (`in` names a group) or `wrong_state` (the callee's " +
+			"`409` with `no_link`, `no_airtime`, `elsewhere`, `in_call`, `one_person` (`in` names a group) or `wrong_state` (the callee's " +
 			"keys are not here yet).",
 	})
 	t.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.PerItem("audio")).Describe(httpd.Doc{

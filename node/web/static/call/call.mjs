@@ -110,7 +110,7 @@ async function guarded(step) {
     if (own !== mine) return;
     const words = e?.name === 'NotAllowedError' || e?.name === 'NotFoundError' ? t('call.no_microphone') : e?.code === 'wrong_state' ? t('call.gone') : errorText(e);
     if (mine.id && mine.call && !isOver(mine.call)) end(mine.id, 'lost');
-    finish(words, e?.code === 'no_link' || e?.code === 'elsewhere');
+    finish(words, ['no_link', 'no_airtime', 'elsewhere'].includes(e?.code));
   }
 }
 

@@ -111,7 +111,7 @@ function reportUnsupported() {
 
 /** @param {any} e @param {string} to */
 function showFailure(e, to) {
-  const memo = e?.code === 'no_link' || e?.code === 'elsewhere';
+  const memo = ['no_link', 'no_airtime', 'elsewhere'].includes(e?.code);
   showNote(e?.code === 'not_found' ? t('call.over.ended') : errorText(e), memo ? memoKey(personIn(to), () => bar.remove()) : null);
 }
 
