@@ -69,6 +69,9 @@ func checkChannel(c wire.Channel, inCall bool) (out []Finding) {
 	if c.Unmeasured {
 		out = append(out, found("channel-unmeasured", "interface", c.Interface))
 	}
+	if c.UnfitForSpeech && c.TalkOpen { // a slow radio that carries only messages needs no attention
+		out = append(out, found("channel-unfit-for-speech", "interface", c.Interface, "rate", c.RateText()))
+	}
 	if c.Neighbours > 0 && c.LossPercent >= highLoss {
 		out = append(out, found("channel-loss", "interface", c.Interface, "loss", strconv.Itoa(c.LossPercent)))
 	}
@@ -109,6 +112,8 @@ var reliefs = map[string]string{
 	"positions": "Share positions less often, also from TAK clients and feeds.",
 	"keys":      "Keys are being exchanged, which ends by itself; enrol nodes and set up rooms on a LAN beforehand.",
 	"receipts":  "Use smaller rooms: every member confirms messages.",
+	"speech":    "Use push-to-talk less, or on fewer channels at once.",
+	"calls":     "End calls and camera streams; push-to-talk needs far less airtime.",
 	"files":     "Pause large files, or carry them by USB drive.",
 }
 

@@ -35,6 +35,9 @@ type Channel struct {
 	KeyingMS   int64 `json:"keying_ms,omitempty"`  // airtime of each frame that does not depend on its size
 	Unmeasured bool  `json:"unmeasured,omitempty"` // neighbours are heard, but answer no measurement
 	Jammed     bool  `json:"jammed,omitempty"`     // the radios' queues are full
+
+	UnfitForSpeech bool `json:"unfit_for_speech,omitempty"` // it cannot carry live push-to-talk to its neighbours
+	TalkOpen       bool `json:"talk_open,omitempty"`        // a push-to-talk channel is open at or behind a node on it
 }
 
 // A BlockedPath is a kind of broadcast that does not pass between this node and another one

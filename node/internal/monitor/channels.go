@@ -44,6 +44,7 @@ func channelViews(interfaces []reach.Interface, served []mesh.ChannelStatus) (ou
 			Backlog: c.Backlog, BacklogBytes: c.BacklogBytes, BacklogAgeS: int64(c.BacklogAge / time.Second),
 			MessageAgeS: int64(c.MessageAge / time.Second), Overloaded: overloaded(c), Rejected: c.Rejected,
 			KeyingMS: c.Keying.Milliseconds(), Unmeasured: in.Unmeasured, Jammed: in.Jammed || len(c.Neighbours) > 0 && c.QueueDelay >= jammedQueue,
+			UnfitForSpeech: len(c.Neighbours) > 0 && c.SpeechPercent > 0 && c.SpeechPercent < 100, TalkOpen: c.TalkOpen,
 		}
 		for kind, d := range c.Airtime {
 			v.LoadByKind[kind], v.AirtimeS[kind] = c.LoadByKind[kind], float64(d.Milliseconds())/1000

@@ -78,6 +78,22 @@ func TestJammedAndUnmeasuredChannelsAreNamed(t *testing.T) {
 	}
 }
 
+func TestAChannelThatIsUnfitForSpeechIsNamed(t *testing.T) {
+	one := make([]identity.NodeID, 1)
+	for _, c := range []struct {
+		status mesh.ChannelStatus
+		want   bool
+	}{
+		{mesh.ChannelStatus{SpeechPercent: 70, Neighbours: one}, true},
+		{mesh.ChannelStatus{SpeechPercent: 100, Neighbours: one}, false},
+		{mesh.ChannelStatus{SpeechPercent: 70}, false}, // its rate is a guess
+	} {
+		if got := channelViews([]reach.Interface{{Mode: "broadcast"}}, []mesh.ChannelStatus{c.status})[0].UnfitForSpeech; got != c.want {
+			t.Errorf("unfit for speech = %t for %+v, want %t", got, c.status, c.want)
+		}
+	}
+}
+
 func TestWhoNeedsThePacketRadio(t *testing.T) {
 	a, b := identity.NodeID{1}, identity.NodeID{2}
 	linked := []mesh.Neighbour{{Peer: a, Rx: 1}, {Peer: b}}

@@ -58,6 +58,9 @@ func radioLines(c wire.Channel) []string {
 	if c.Jammed {
 		lines = append(lines, "jammed: the radios' queues are full (see outrider doctor)")
 	}
+	if c.UnfitForSpeech {
+		lines = append(lines, "unfit for speech: push-to-talk goes as voice notes")
+	}
 	if c.Unmeasured {
 		lines = append(lines, "unmeasured: the rate is an estimate (see outrider doctor)")
 	}

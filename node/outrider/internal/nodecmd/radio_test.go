@@ -34,10 +34,11 @@ func TestStatusNamesNodesThatAreHeardWithoutALink(t *testing.T) {
 
 func TestStatusNamesTheStateOfAChannel(t *testing.T) {
 	for want, c := range map[string]wire.Channel{
-		"vhf: jammed; waiting":         {Mode: "measuring", RateBps: 1e8, Jammed: true},
-		"jammed: the radios' queues":   {Mode: "broadcast", Jammed: true},
-		"unmeasured: the rate":         {Mode: "broadcast", Unmeasured: true},
-		"vhf: 6.5 kb/s, keying 300 ms": {Mode: "broadcast", RateBps: 6500, KeyingMS: 300},
+		"vhf: jammed; waiting":           {Mode: "measuring", RateBps: 1e8, Jammed: true},
+		"jammed: the radios' queues":     {Mode: "broadcast", Jammed: true},
+		"unfit for speech: push-to-talk": {Mode: "broadcast", UnfitForSpeech: true},
+		"unmeasured: the rate":           {Mode: "broadcast", Unmeasured: true},
+		"vhf: 6.5 kb/s, keying 300 ms":   {Mode: "broadcast", RateBps: 6500, KeyingMS: 300},
 	} {
 		c.Interface = "vhf"
 		if got := strings.Join(radioLines(c), "\n"); !strings.Contains(got, want) {

@@ -44,7 +44,7 @@ export class Turn {
    */
   state = 'opening';
   /**
-   * Why the turn is not live: 'busy', 'lost' or 'away'. In the state 'failed', the error's name.
+   * Why the turn is not live: 'busy', 'lost', 'slow' or 'away'. In the state 'failed', the error's name.
    */
   why = '';
   held = true;
@@ -169,7 +169,7 @@ export class Turn {
     }
   }
 
-  /** @param {{type: string, bundle?: number, users?: string[]}} e */
+  /** @param {{type: string, reason?: string, bundle?: number, users?: string[]}} e */
   #onEvent(e) {
     if (e.type === 'granted') {
       this.#framesPerPacket = e.bundle ?? 1;
@@ -185,7 +185,7 @@ export class Turn {
     } else if (e.type !== 'people' && (this.state === 'asking' || this.state === 'live')) {
       if (e.type === 'away') this.net.say({ type: 'release' });
       if (this.state === 'live') this.net.keys?.release();
-      this.why = e.type;
+      this.why = e.reason ?? e.type;
       this.#setState('note');
       sound.tone('busy');
     }

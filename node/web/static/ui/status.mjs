@@ -105,7 +105,7 @@ function channel(c) {
   if (c.mode === 'sparse') return card(title, notice(t('status.sparse')), facts([rate]));
   const kinds = Object.entries(c.load_by_kind).filter(([, n]) => n > 0).sort((a, b) => b[1] - a[1]);
   const share = ([kind, n]) => [t(`status.kind.${kind}`), percentText(n)].join(' ');
-  const notices = [c.jammed && t('status.jammed'), c.overloaded && t('status.overloaded'), c.unmeasured && t('status.unmeasured')];
+  const notices = [c.jammed && t('status.jammed'), c.overloaded && t('status.overloaded'), c.unmeasured && t('status.unmeasured'), c.unfit_for_speech && t('status.unfit_for_speech')];
   return card(title, ...notices.filter(Boolean).map(notice), facts([
     rate,
     [t('status.contacts'), number(c.neighbours)],

@@ -18,6 +18,7 @@ export default {
   'net.alerts': 'Alert from {name}',
   'net.note.busy': 'The channel is busy. Keep talking: it is sent as a voice note.',
   'net.note.lost': 'You are off the air. Keep talking: it is sent as a voice note.',
+  'net.note.slow': 'The radio cannot carry you live. Keep talking: it is sent as a voice note.',
   'net.note.away': 'The node is unreachable. Keep talking: it is sent as a voice note.',
   'net.end.heard': 'All have heard you',
   'net.end.noted': 'A voice note follows for those who missed it',
