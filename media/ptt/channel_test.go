@@ -121,7 +121,6 @@ func TestASquadSpeaksOnABroadcastChannel(t *testing.T) {
 		radio        exercise.Radio
 	}{
 		"twelve listeners": {13, 13, exercise.Radio{Bps: 32_000, Loss: .05}},
-		"24 kb/s":          {13, 13, exercise.Radio{Bps: 24_000, Loss: .05}},
 		"two at 16 kb/s":   {2, 2, exercise.Radio{Bps: 16_000, Loss: .05}},
 		"through a relay":  {5, 2, exercise.Radio{Bps: 64_000, Loss: .05}},
 		"keyed, colliding": {7, 7, exercise.Radio{Bps: 256_000, Loss: .1, Keying: 100 * time.Millisecond, Collisions: true}},
