@@ -56,7 +56,8 @@ type Around struct {
 }
 
 // An Interface is a network interface that may become a broadcast channel. It has a Name, an
-// Addr (IPv4 with its subnet), an MTU, and a function Open that returns its Socket.
+// Addr with its subnet, an MTU, and a function Open that returns its Socket. If its function Routes
+// is set, the paths to hosts beyond the subnet are measured too, and Addr may be IPv6.
 type Interface = radio.Interface
 
 // A Socket sends and receives the UDP datagrams of an Interface.

@@ -104,7 +104,7 @@ func (c *channels) follow(ctx context.Context, wanted []*radio.Channel) {
 func (c *channels) serve(ctx context.Context, ch *radio.Channel) {
 	err := c.agent.ServeChannel(ctx, mesh.ChannelConfig{
 		Name: ch.Name, Medium: ch, Fallback: ch, FrameSize: ch.FrameSize, Overhead: radio.Overhead, RateBps: ch.RateBps, Key: c.key, Trust: c.trust,
-		Gate:    c.near.channelGate(ch.Name),
+		Gate:    c.near.channelGate(ch.Interface),
 		Contact: func(peer identity.NodeID, up bool) { c.contact(onChannel{peer, ch}, up) },
 	})
 	if err != nil && ctx.Err() == nil {

@@ -47,16 +47,21 @@ func (r *Reach) followModes(ctx context.Context) error {
 	}
 }
 
-// A modeWatch remembers the mode of each interface on which all hosts may be dialled.
-type modeWatch map[string]radio.Mode
+// A modeWatch notices when more hosts may be dialled.
+type modeWatch struct {
+	modes map[string]radio.Mode // of each subnet in which all may
+	paths int                   // how often a routed path has opened
+}
 
-// opened reports whether an interface has changed to a mode with links since the last call.
-func (w modeWatch) opened(radios *radio.Radios) (opened bool) {
-	before := maps.Clone(w)
-	clear(w)
+// opened reports whether a subnet or a routed path has changed to a mode with links since the last call.
+func (w *modeWatch) opened(radios *radio.Radios) (opened bool) {
+	before := *w
+	w.modes = map[string]radio.Mode{}
+	_, w.paths = radios.Holds()
+	opened = w.paths != before.paths
 	for _, s := range radios.Status() {
-		if was, known := before[s.Name]; !s.Held {
-			w[s.Name], opened = s.Mode, opened || !known || was != s.Mode
+		if was, known := before.modes[s.Name]; !s.Held && !s.Routed {
+			w.modes[s.Name], opened = s.Mode, opened || !known || was != s.Mode
 		}
 	}
 	return opened

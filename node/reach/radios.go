@@ -24,8 +24,10 @@ func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func(
 	port := uint16(meshPort(c))
 	if listens := announcedListeners(c); interfaces == nil && len(listens) > 0 {
 		port = listens[0].Port()
+		// A listener on 0.0.0.0 accepts IPv6 too.
+		anyAddress := slices.ContainsFunc(listens, func(l netip.AddrPort) bool { return l.Addr().IsUnspecified() })
 		interfaces = func() []radio.Interface {
-			return radio.System(func(ip netip.Addr) bool { return listensOn(listens, ip) })
+			return radio.System(func(ip netip.Addr) bool { return anyAddress || listensOn(listens, ip) })
 		}
 	}
 	if interfaces == nil || c.Mesh.Broadcast == config.BroadcastOff {
@@ -33,7 +35,7 @@ func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func(
 	}
 	near.radios = radio.Open(radio.Config{
 		Self: radio.Short(self), MeshPort: port, Always: c.Mesh.Broadcast == config.BroadcastOn, Interfaces: interfaces, Keys: near.allKeys, Silent: near.silent, Log: log,
-		File: near.rates,
+		File: near.rates, Nearby: near.inSubnet,
 	})
 	return near.radios.Run
 }
@@ -64,8 +66,23 @@ func (n *Near) mayGossip(ip netip.Addr, inbound bool) bool {
 	return n.radios.Path(ip).Open()
 }
 
+// inSubnet lists gossip's members that have an address in a subnet.
+func (n *Near) inSubnet(subnet netip.Prefix) (nodes []radio.ShortID) {
+	g := n.currentGossip()
+	if g == nil {
+		return nil
+	}
+	for _, nb := range g.Members() {
+		if slices.ContainsFunc(nb.Addrs, func(a string) bool { return subnet.Contains(crowd.Of(a)) && n.pathTo(a).Open() }) {
+			nodes = append(nodes, radio.Short(nb.ID))
+		}
+	}
+	return nodes
+}
+
+// anyInterface asks about subnets only. A routed path says nothing about the rest of its interface.
 func (n *Near) anyInterface(is func(radio.Status) bool) bool {
-	return slices.ContainsFunc(n.radios.Status(), is)
+	return slices.ContainsFunc(n.radios.Status(), func(s radio.Status) bool { return !s.Routed && is(s) })
 }
 
 func (n *Near) quietOn(name string) bool {
@@ -89,7 +106,8 @@ func (n *Near) awaitMeasurement(ctx context.Context) {
 // diallable leaves out the addresses that must not be dialled for mail, and the
 // neighbours who have no other.
 func (n *Near) diallable(all []gossip.Neighbour) (out []gossip.Neighbour) {
-	if !egress.Restricted() && !n.anyInterface(func(s radio.Status) bool { return s.Held }) {
+	held, _ := n.radios.Holds()
+	if !held && !egress.Restricted() && !n.anyInterface(func(s radio.Status) bool { return s.Held }) {
 		return all
 	}
 	for _, nb := range all {
@@ -102,7 +120,7 @@ func (n *Near) diallable(all []gossip.Neighbour) (out []gossip.Neighbour) {
 	return out
 }
 
-// probeAt has addresses probed in case the medium drops broadcasts.
+// probeAt has addresses probed that are beyond the subnets, or in case the medium drops broadcasts.
 func (n *Near) probeAt(addrs []string) {
 	var ips []netip.Addr
 	for _, a := range addrs {
@@ -113,9 +131,9 @@ func (n *Near) probeAt(addrs []string) {
 	n.radios.SetKnown(ips)
 }
 
-// An Interface is how a network interface is used.
+// An Interface is how the subnet of a network interface is used, or the routed paths through it.
 type Interface struct {
-	Name    string
+	Name    string // for routed paths, that of the device and "/routed" or "/ipv6"
 	Mode    string // links, measuring, broadcast or sparse
 	RateBps uint64 // as probes measured it, 0 if nobody answered
 	// Unicast are the nodes on a broadcast channel that need a link of their own:
@@ -126,12 +144,19 @@ type Interface struct {
 	// Unmeasured says that neighbours are heard but cannot be measured, so the interface is
 	// presumed to be thin. Jammed says that it has become so slow that its queues have to drain.
 	Unmeasured, Jammed bool
+	// Device is the name of the network interface, as radio silence knows it.
+	Device string
+	// Routed says that this entry is about hosts beyond the subnet. RateBps is then that of one
+	// path, and the channel has that rate divided by the number of its neighbours.
+	Routed bool
+	// Saturated are the hosts on routed paths whose queues stay full, in any mode.
+	Saturated []netip.Addr
 }
 
 // Interfaces lists the interfaces that are measured.
 func (r *Reach) Interfaces() (out []Interface) {
 	for _, s := range r.d.Near.radios.Status() {
-		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast, s.Blocks, s.Unmeasured, s.Jammed})
+		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast, s.Blocks, s.Unmeasured, s.Jammed, s.Interface, s.Routed, s.Saturated})
 	}
 	return out
 }

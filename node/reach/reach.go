@@ -154,6 +154,7 @@ func New(d Deps, m Member) (*Reach, error) {
 	r.dialer.covered = func() bool { return len(r.channels.peers()) > 0 }
 	known := d.seeds()
 	peers, _ := r.book.Peers() // gossip warns of damage
+	slices.SortStableFunc(peers, func(a, b gossip.Peer) int { return b.LastHeard.Compare(a.LastHeard) })
 	for _, p := range peers {
 		known = append(known, p.Addrs...)
 	}

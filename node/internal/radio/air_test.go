@@ -24,6 +24,7 @@ type air struct {
 	arp             bool          // unicast needs address resolution
 	stall           time.Duration // a fifth of the datagrams are up to so much later, as on a busy machine
 	drops           func(from, to int, dst netip.Addr) bool
+	pathRate        func(from int, dst netip.Addr) uint64 // replaces rate if it is set
 
 	t       *testing.T
 	running sync.WaitGroup
@@ -204,6 +205,9 @@ func (a *air) transmit() {
 	if toAll && a.groupRate > 0 {
 		rate = a.groupRate
 	}
+	if a.pathRate != nil {
+		rate = a.pathRate(from.index, out.to)
+	}
 	d, source := a.keying+airtime(len(out.data), rate), netip.AddrPortFrom(addrOf(from.index), Port)
 	a.busy, a.used, a.tape = true, a.used+d, append(a.tape, datagram{data: out.data, from: source})
 	time.AfterFunc(d, func() {
@@ -222,7 +226,7 @@ func (a *air) transmit() {
 				late += rand.N(a.stall + 1)
 			}
 			h.last = later(h.last, time.Now().Add(late))
-			h.in <- datagram{out.data, source, h.last}
+			h.in <- datagram{data: out.data, from: source, at: h.last}
 		}
 		if a.busy, a.waiting, from.queue = false, a.waiting[1:], from.queue[1:]; len(from.queue) > 0 {
 			a.waiting = append(a.waiting, from)

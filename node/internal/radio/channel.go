@@ -1,6 +1,7 @@
 package radio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -21,7 +23,8 @@ const (
 // A Channel is the medium of the broadcast link on one interface, for as long as
 // Radios.Channels lists it. It implements mesh.Medium and mesh.Fallback.
 type Channel struct {
-	Name      string
+	Name      string // as in Status
+	Interface string
 	FrameSize int
 	RateBps   uint64 // when it began; 0 if nothing is known
 
@@ -29,10 +32,11 @@ type Channel struct {
 	frames  chan datagram
 	seed    maphash.Seed
 	recent  [32]uint64 // hashes of the last frames, the latest first; guarded by station.mu
+	spacer  spacer     // on a routed channel; guarded by station.mu
 }
 
 func newChannel(s *station) *Channel {
-	return &Channel{Name: s.Name, FrameSize: s.frameSize(), RateBps: s.presumedRate(), station: s, frames: make(chan datagram, 256), seed: maphash.MakeSeed()}
+	return &Channel{Name: s.label(), Interface: s.Name, FrameSize: s.frameSize(), RateBps: s.presumedRate(), station: s, frames: make(chan datagram, 256), seed: maphash.MakeSeed()}
 }
 
 // deliver drops the copies of a frame that came by several methods, which would count as replays.
@@ -83,7 +87,10 @@ func (c *Channel) Check(nodes []identity.NodeID) {
 	defer s.mu.Unlock()
 	start := s.checkStart(time.Now())
 	for _, r := range s.routes.to(nodes) {
-		if !r.unicastOnly() {
+		switch {
+		case s.routed():
+			s.doubtRouted(r.node, time.Now())
+		case !r.unicastOnly():
 			r.doubt(start, true)
 		}
 	}
@@ -130,13 +137,26 @@ func (c *Channel) RecvFrom(ctx context.Context) ([]byte, netip.Addr, time.Time, 
 	for {
 		select {
 		case d := <-c.frames:
-			if time.Since(d.at) < staleFrame {
-				return d.data, d.from.Addr(), d.at, nil
+			if time.Since(d.at) >= staleFrame {
+				continue
 			}
+			if c.station.routed() {
+				d.at = c.spaced(d)
+				sleep.For(ctx, time.Until(d.at))
+			}
+			return d.data, d.from.Addr(), d.at, nil
 		case <-ctx.Done():
 			return nil, netip.Addr{}, time.Time{}, ctx.Err()
 		}
 	}
+}
+
+// spaced returns when a frame of a routed channel is due.
+func (c *Channel) spaced(d datagram) time.Time {
+	s := c.station
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return c.spacer.next(d, airtime(len(d.data), cmp.Or(s.observed, c.RateBps)))
 }
 
 // Heard records the source of a node's frame. The signature does not cover it, so it is
@@ -150,7 +170,10 @@ func (c *Channel) Heard(node identity.NodeID, from netip.Addr) {
 	}
 	r := s.routes.of(Short(node))
 	r.id, r.heard = node, time.Now()
-	if s.Addr.Contains(from) {
+	switch {
+	case s.routed():
+		s.heardRouted(r.node, from, r.heard)
+	case s.Addr.Contains(from):
 		r.addr = from
 	}
 }
@@ -172,6 +195,10 @@ func (c *Channel) Contact(node ShortID, up bool) {
 	signal(s.kick)
 	if !up {
 		r.lost = now
+		if s.routed() {
+			s.doubtRouted(node, now)
+			return
+		}
 		s.checkLost(r, now)
 		return
 	}
@@ -192,7 +219,7 @@ func (c *Channel) Observed(rate uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.observed = rate
-	if v := &s.survey; v.verdict == thin && rate > min(4*v.rate, thin.limit()) {
+	if v := &s.survey; !s.routed() && v.verdict == thin && rate > min(4*v.rate, thin.limit()) {
 		s.recheck(time.Now())
 		signal(s.kick)
 	}

@@ -99,7 +99,7 @@ func (s *station) takesPart(ip netip.Addr, now time.Time) bool {
 // node is to answer. node is who has a link from there, or zero for gossip.
 func (r *Radios) Serve(ip netip.Addr, node ShortID) bool {
 	ip, serve := ip.Unmap(), true
-	r.at(ip, func(s *station) {
+	near := r.at(ip, func(s *station) {
 		if s.mode != Broadcast {
 			return
 		}
@@ -116,5 +116,8 @@ func (r *Radios) Serve(ip netip.Addr, node ShortID) bool {
 		}
 		c.own[ip] = claim{own.node, now.Add(claimTime)}
 	})
+	if !near {
+		r.atHost(ip, func(s *station, h *farHost) { serve = s.serveHost(h, node, time.Now()) })
+	}
 	return serve
 }

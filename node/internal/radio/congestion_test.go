@@ -94,7 +94,7 @@ func TestWarningsAloneStopNothing(t *testing.T) {
 		h, from := a.hosts[0], netip.AddrPortFrom(addrOf(9), Port)
 		for seq := range uint32(300) {
 			b, _ := seal(newKey, from.Addr(), header{Kind: kindBeacon, Flags: flagUnanswered, Verdict: fast, Node: 9, Session: 9, Seq: seq}, beacon{}.encode())
-			h.in <- datagram{b, from, time.Now()}
+			h.in <- datagram{data: b, from: from, at: time.Now()}
 			if time.Sleep(time.Second); h.Path(addrOf(1)).Congested {
 				t.Fatal("a neighbour that hears nobody has stopped the links")
 			}

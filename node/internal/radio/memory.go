@@ -3,9 +3,11 @@ package radio
 import (
 	"encoding/json"
 	"maps"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"outrider/store/keep"
 )
@@ -36,6 +38,21 @@ type memory struct {
 }
 
 func memoryKey(i Interface) string { return i.Name + " " + i.Addr.Masked().String() }
+
+// hostKey names the routed path to a host.
+func hostKey(i Interface, host netip.Addr) string { return memoryKey(i) + " " + host.String() }
+
+// hosts returns the thin routed paths of an interface.
+func (m *memory) hosts(i Interface) map[netip.Addr]thinVerdict {
+	found := map[netip.Addr]thinVerdict{}
+	for key, v := range m.verdicts {
+		rest, ours := strings.CutPrefix(key, memoryKey(i)+" ")
+		if ip, err := netip.ParseAddr(rest); ours && err == nil {
+			found[ip] = v
+		}
+	}
+	return found
+}
 
 func loadMemory(file string) memory {
 	raw, _ := os.ReadFile(file)
@@ -83,7 +100,20 @@ func (m *memory) update(present map[string]thinVerdict) error {
 // remember stores the verdicts of the interfaces that have one.
 func (r *Radios) remember() {
 	present := map[string]thinVerdict{}
+	room := maxRemembered / 2 // for routed paths; their members name the rest
 	r.each(func(s *station) {
+		if s.routed() {
+			for _, h := range s.paths.list(func(h *farHost) bool { return h.peer != nil }) {
+				switch {
+				case h.mode == Links:
+					present[hostKey(s.Interface, h.addr)] = thinVerdict{}
+				case h.agreed() && room > 0:
+					room--
+					present[hostKey(s.Interface, h.addr)] = thinVerdict{RateBps: s.paths.rate}
+				}
+			}
+			return
+		}
 		switch s.survey.verdict {
 		case thin:
 			present[memoryKey(s.Interface)] = thinVerdict{max(s.survey.rate, slowestRate), s.beacons.twoWay}

@@ -12,8 +12,9 @@ import (
 
 // The first byte of a datagram. PROTOCOL.md has the format.
 const (
-	markFrame = 0xB1 // the broadcast link's, opaque here
-	markProbe = 0xB2
+	markFrame  = 0xB1 // the broadcast link's, opaque here
+	markProbe  = 0xB2
+	markRouted = 0xB3 // precedes either on a routed path. Earlier releases ignore it.
 )
 
 const (
@@ -29,6 +30,8 @@ const (
 	kindTrain
 	kindRootRequest
 	kindRoot
+	kindPathRequest
+	kindPathAnswer
 )
 
 // Flags of a header.
@@ -104,6 +107,26 @@ type trainPart struct {
 
 type rootPart struct{ Index, Count uint8 }
 
+// A statement is what one end of a routed path tells the other.
+type statement struct {
+	Offer    offer
+	Verdict  verdict
+	To       uint32  // the end of the ShortID that it is meant for; 0 if that is not known yet
+	Site     ShortID // the same for nodes that share a subnet and are in contact
+	MeshPort uint16
+}
+
+// A pathNote follows the trainRequest or trainPart of a path probe.
+type pathNote struct {
+	statement
+	others []netip.Addr // hosts on the sender's thin paths, of the datagram's address family
+}
+
+const (
+	noteHeadSize  = 17 // a statement and the number of addresses
+	maxIntroduced = 12
+)
+
 // encode concatenates values of fixed size.
 func encode(values ...any) (b []byte) {
 	for _, v := range values {
@@ -155,6 +178,28 @@ func parseCheckPing(body []byte) (p checkPing, ok bool) {
 	p.asked = make([]askedNode, count)
 	_, ok = decode(body, p.asked)
 	return p, ok
+}
+
+func (n pathNote) encode() []byte {
+	b := encode(n.statement, uint8(len(n.others)))
+	for _, ip := range n.others {
+		b = append(b, ip.AsSlice()...)
+	}
+	return b
+}
+
+func parsePathNote(body []byte, from netip.Addr) (n pathNote, ok bool) {
+	var count uint8
+	body, ok = decode(body, &n.statement, &count)
+	size := from.BitLen() / 8
+	if !ok || n.Offer > offerLinks || n.Verdict > fast || count > maxIntroduced || len(body) < int(count)*size {
+		return pathNote{}, false
+	}
+	for i := range int(count) {
+		ip, _ := netip.AddrFromSlice(body[i*size : (i+1)*size])
+		n.others = append(n.others, ip.Unmap())
+	}
+	return n, true
 }
 
 func newAEAD(key []byte) (cipher.AEAD, error) {

@@ -1,7 +1,8 @@
-// Package radio measures each IPv4 interface and decides how the node uses it: with unicast
-// links, or as one shared broadcast channel. For a channel it provides the medium, hands the
-// root record to enrolling nodes, elects who serves nodes that cannot broadcast, and finds the
-// links that a call needs. Start with [Open], which returns the [Radios].
+// Package radio measures each IPv4 subnet, and each path to a host beyond it or on IPv6. It
+// decides how the node uses them: with unicast links, or as one shared broadcast channel. For a
+// channel it provides the medium, hands the root record to enrolling nodes, elects who serves nodes
+// that cannot broadcast, and finds the links that a call needs. Start with [Open], which returns
+// the [Radios].
 //
 // Its packets are authenticated with a network secret only, so what they say is a
 // hint and admits nobody. PROTOCOL.md has the format and the rules.
@@ -29,7 +30,8 @@ const (
 	maxFrame = 1252
 	minFrame = 200
 
-	scanInterval = 5 * time.Second
+	scanInterval  = 5 * time.Second
+	routeInterval = time.Minute // between looks for new routes to known addresses
 )
 
 // group is in the block that switches forward without IGMP. Announcements have 224.0.0.254.
@@ -47,9 +49,12 @@ type Socket interface {
 // An Interface is a network interface that may lead to a radio.
 type Interface struct {
 	Name string
-	Addr netip.Prefix // this node's IPv4 address, with the length of the subnet
+	Addr netip.Prefix // this node's address, with the length of the subnet
 	MTU  int
 	Open func() (Socket, error)
+	// Routes reports whether packets to a host leave by this interface. If it is nil, only the
+	// IPv4 subnet is measured. An interface with IPv4 and IPv6 is listed once for each.
+	Routes func(host netip.Addr) bool
 
 	index int // changes when a device is plugged in again
 }
@@ -89,6 +94,8 @@ type Config struct {
 	Silent     func(name string) bool // under radio silence; may be nil
 	File       string                 // where thin verdicts are kept across restarts; may be empty
 	Log        *slog.Logger
+	// Nearby lists the nodes of a subnet that this one has unicast contact with. It may be nil.
+	Nearby func(subnet netip.Prefix) []ShortID
 }
 
 // shared is what the node and all its stations tell each other.
@@ -106,6 +113,8 @@ type Radios struct {
 	shared shared
 	memory memory
 	failed map[string]bool // interfaces whose failure was logged
+
+	routesRead time.Time
 
 	mu       sync.Mutex
 	stations []*station
@@ -137,6 +146,10 @@ func (r *Radios) Run(ctx context.Context) error {
 		case <-tick.C:
 			r.remember()
 			r.scan()
+			if time.Since(r.routesRead) >= routeInterval {
+				r.routesRead = time.Now()
+				r.each((*station).addKnown)
+			}
 		case <-ctx.Done():
 			r.remember()
 			return nil
@@ -155,15 +168,13 @@ func (r *Radios) scan() {
 		}
 	}
 	for _, i := range present {
-		if slices.ContainsFunc(now, func(s *station) bool { return s.same(i) }) {
+		if slices.ContainsFunc(now, func(s *station) bool { return s.same(i) }) || i.Addr.Addr().Is6() && i.Routes == nil {
 			continue
 		}
 		socket, err := i.Open()
 		if err == nil {
-			s := newStation(i, socket, r.cfg, &r.shared)
-			s.remembered = r.memory.verdicts[memoryKey(i)]
-			now = append(now, s)
-		} else if !r.failed[i.Name] {
+			now = append(now, r.newStations(i, socket)...)
+		} else if !r.failed[i.Name] && i.Addr.Addr().Is4() { // a new IPv6 address cannot be bound at once
 			r.failed[i.Name] = true
 			r.cfg.Log.Warn("interface cannot be measured and uses unicast links", "interface", i.Name, "err", err)
 		}
@@ -174,6 +185,28 @@ func (r *Radios) scan() {
 	if !slices.Equal(before, now) {
 		signal(r.shared.changed)
 	}
+}
+
+// newStations returns the station of an IPv4 subnet, and the routed station of any interface.
+func (r *Radios) newStations(i Interface, socket Socket) (list []*station) {
+	if i.Addr.Addr().Is4() {
+		s := newStation(i, socket, r.cfg, &r.shared)
+		s.remembered = r.memory.verdicts[memoryKey(i)]
+		list = append(list, s)
+	}
+	if i.Routes == nil {
+		return list
+	}
+	s := newRoutedStation(i, socket, len(list) > 0, r.cfg, &r.shared)
+	s.look = func() surroundings { return r.surroundingsOf(s) }
+	if len(list) > 0 {
+		list[0].beyond = s.fanout
+	}
+	for ip, v := range r.memory.hosts(i) {
+		s.paths.addRemembered(ip, v.RateBps, s.started)
+	}
+	s.addKnown()
+	return append(list, s)
 }
 
 func (r *Radios) all() []*station {
@@ -191,12 +224,15 @@ func (r *Radios) each(f func(*station)) {
 	}
 }
 
-// at calls f for the station that leads to another host, if there is one: where
-// the host was heard, else by its subnet.
-func (r *Radios) at(ip netip.Addr, f func(*station)) {
+// at calls f for the station of the subnet that another host is on: where the host was heard,
+// else by its address. It reports false if the host is beyond all subnets.
+func (r *Radios) at(ip netip.Addr, f func(*station)) (near bool) {
 	var best *station
 	most, local := 0, false
 	r.each(func(s *station) {
+		if s.routed() {
+			return
+		}
 		fit := 0
 		if s.Addr.Contains(ip) {
 			fit = 1 + s.Addr.Bits()
@@ -214,31 +250,39 @@ func (r *Radios) at(ip netip.Addr, f func(*station)) {
 		defer best.mu.Unlock()
 		f(best)
 	}
+	return best != nil
 }
 
 // Changed receives when a mode, a channel, a claim or a route has changed. It has one reader.
 func (r *Radios) Changed() <-chan struct{} { return r.shared.changed }
 
-// SetKnown names addresses where nodes have been. They are probed while no beacon is heard.
+// SetKnown names addresses where nodes have been, the most likely first. Those in a subnet are
+// probed while no beacon is heard.
 func (r *Radios) SetKnown(addrs []netip.Addr) {
-	if old := r.shared.known.Swap(&addrs); old == nil {
-		r.each(func(s *station) {
-			if s.met.IsZero() && s.survey.searches > 0 {
-				s.survey.next = time.Now()
-				signal(s.kick)
-			}
-		})
-	}
+	first := r.shared.known.Swap(&addrs) == nil
+	r.each(func(s *station) {
+		if first && s.routed() {
+			s.paths.hold = later(s.paths.hold, time.Now().Add(silenceHold))
+		}
+		s.addKnown()
+		if first && s.met.IsZero() && s.survey.searches > 0 {
+			s.survey.next = time.Now()
+			signal(s.kick)
+		}
+	})
 }
 
-// Recheck has the interface towards ip measured soon, unless it is known to be thin.
+// Recheck has the interface or the path towards ip measured soon, unless it is known to be thin.
 func (r *Radios) Recheck(ip netip.Addr) {
-	r.at(ip.Unmap(), func(s *station) {
+	near := r.at(ip.Unmap(), func(s *station) {
 		if s.mode == Links {
 			s.recheck(time.Now())
 			signal(s.kick)
 		}
 	})
+	if !near {
+		r.atHost(ip.Unmap(), (*station).recheckHost)
+	}
 }
 
 // Wake has all interfaces notice a change of Config.Silent.
@@ -250,7 +294,7 @@ func (r *Radios) Wake() {
 // Carried counts the bytes of a link to ip. Traffic has a fast interface measured again,
 // because it would jam the channel if the rate has fallen.
 func (r *Radios) Carried(ip netip.Addr, bytes uint64) {
-	r.at(ip.Unmap(), func(s *station) {
+	near := r.at(ip.Unmap(), func(s *station) {
 		s.survey.carried += bytes
 		if s.survey.carried >= checkBytes && s.mode == Links {
 			s.survey.carried, s.survey.byTraffic = 0, true
@@ -258,16 +302,22 @@ func (r *Radios) Carried(ip netip.Addr, bytes uint64) {
 			signal(s.kick)
 		}
 	})
+	if !near {
+		r.atHost(ip.Unmap(), func(s *station, h *farHost) { s.carriedTo(h, bytes) })
+	}
 }
 
-// Met says that a node has answered at ip. An interface without a verdict is probed there.
+// Met says that a node has answered at ip. An interface or a path without a verdict is probed there.
 func (r *Radios) Met(ip netip.Addr) {
-	r.at(ip.Unmap(), func(s *station) {
+	near := r.at(ip.Unmap(), func(s *station) {
 		if now := time.Now(); s.met.IsZero() && now.Sub(s.survey.tried) >= checkPause {
 			s.survey.tried = now
 			s.request(ip.Unmap(), s.cfg.Keys()[0], now)
 		}
 	})
+	if !near {
+		r.metHost(ip.Unmap())
+	}
 }
 
 // A Path is how a host is reached.
@@ -290,7 +340,7 @@ func (p Path) Open() bool { return !p.Silent && (!p.Mode.Quiet() && !p.Pinged ||
 // Path returns the path to a host.
 func (r *Radios) Path(ip netip.Addr) (p Path) {
 	ip = ip.Unmap()
-	r.at(ip, func(s *station) {
+	near := r.at(ip, func(s *station) {
 		p = Path{Mode: s.mode, Silent: s.silent(), RateBps: max(s.presumedRate(), s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
 		_, p.Ours = s.claims.own[ip]
 		_, p.Taken = s.claims.others[ip]
@@ -299,6 +349,9 @@ func (r *Radios) Path(ip netip.Addr) (p Path) {
 		}
 		p.Unicast = len(s.claims.others) + len(s.claims.list())
 	})
+	if !near {
+		r.atHost(ip, func(s *station, h *farHost) { p = s.hostPath(h) })
+	}
 	return p
 }
 
@@ -322,9 +375,9 @@ func (r *Radios) Channels() (out []*Channel) {
 	return out
 }
 
-// Status describes an interface.
+// Status describes the subnet of an interface, or its routed paths.
 type Status struct {
-	Name    string
+	Name    string // the interface; for routed paths followed by "/routed" or "/ipv6"
 	Mode    Mode
 	Held    bool         // the paths to some hosts are not open
 	RateBps uint64       // 0 if not measured
@@ -333,11 +386,21 @@ type Status struct {
 
 	Unmeasured bool // neighbours answer beacons but no measurement, so the interface is presumed to be thin
 	Jammed     bool // a fast interface has become so slow that its queues have to drain first
+
+	Interface string
+	Routed    bool
+	Saturated []netip.Addr // hosts on routed paths whose queues stay full
 }
 
-// Status describes all interfaces.
+// Status describes all subnets, and the routed paths of an interface if one is thin or saturated.
 func (r *Radios) Status() (out []Status) {
 	r.each(func(s *station) {
+		if s.routed() {
+			if st, ok := s.routedStatus(time.Now()); ok {
+				out = append(out, st)
+			}
+			return
+		}
 		unicast := slices.Collect(maps.Keys(s.claims.others))
 		for _, a := range s.claims.list() {
 			unicast = append(unicast, netip.AddrFrom4(a))
@@ -345,7 +408,7 @@ func (r *Radios) Status() (out []Status) {
 		slices.SortFunc(unicast, netip.Addr.Compare)
 		now := time.Now()
 		out = append(out, Status{
-			Name: s.Name, Mode: s.mode, Held: s.mode.Quiet() || s.pinging || s.silent(), RateBps: s.survey.rate, Unicast: unicast, Blocks: s.blocks(unicast),
+			Name: s.Name, Interface: s.Name, Mode: s.mode, Held: s.mode.Quiet() || s.pinging || s.silent(), RateBps: s.survey.rate, Unicast: unicast, Blocks: s.blocks(unicast),
 			Unmeasured: s.presumedThin(now) && s.beacons.twoWay && !now.Before(s.hold), Jammed: s.congested(now),
 		})
 	})

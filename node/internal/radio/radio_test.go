@@ -202,7 +202,7 @@ func TestRecordingsDecideNothing(t *testing.T) {
 		h := a.add()
 		for range 3 {
 			for _, d := range recorded.tape {
-				h.in <- datagram{d.data, d.from, time.Now()}
+				h.in <- datagram{data: d.data, from: d.from, at: time.Now()}
 				time.Sleep(50 * time.Millisecond)
 			}
 			time.Sleep(measureHold / 2)
@@ -221,7 +221,7 @@ func TestRequestsCostBoundedAirtime(t *testing.T) {
 		from := netip.AddrPortFrom(addrOf(9), Port)
 		for seq := range uint32(600) {
 			b, _ := seal(oldKey, from.Addr(), header{Kind: kindTrainRequest, Node: 9, Session: 9, Seq: seq}, encode(trainRequest{seq, maxFrame}))
-			a.hosts[0].in <- datagram{b, from, time.Now()}
+			a.hosts[0].in <- datagram{data: b, from: from, at: time.Now()}
 			time.Sleep(time.Second / 2)
 		}
 		if used := a.airtime(); used < 10*time.Second || used > time.Minute {
@@ -239,7 +239,7 @@ func TestVerdictsUnderAnOlderSecretCauseNoMeasurement(t *testing.T) {
 		from, before := netip.AddrPortFrom(addrOf(9), Port), a.airtime()
 		for seq := range uint32(300) {
 			b, _ := seal(oldKey, from.Addr(), header{Kind: kindBeacon, Verdict: fast, Node: 9, Session: 9, Seq: seq}, beacon{}.encode())
-			a.hosts[0].in <- datagram{b, from, time.Now()}
+			a.hosts[0].in <- datagram{data: b, from: from, at: time.Now()}
 			time.Sleep(time.Second)
 		}
 		if used := a.airtime() - before; used > 10*time.Second {

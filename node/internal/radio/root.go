@@ -69,10 +69,19 @@ func (s *station) sendRoot(p *peer, body []byte, now time.Time) {
 		return
 	}
 	parts := slices.Collect(slices.Chunk(*root, rootPartSize))
-	if i := body[0]; int(i) < len(parts) && s.mayReply(len(parts[i]), now) {
-		for _, to := range s.addresses(s.methods) {
-			s.send(kindRoot, 0, p.key, encode(rootPart{i, uint8(len(parts))}, parts[i]), to)
-		}
+	i := body[0]
+	if int(i) >= len(parts) {
+		return
+	}
+	all, air := s.addresses(s.methods), s.airtime(len(parts[i]))
+	if s.routed() { // each copy would cost airtime
+		all, air = []netip.AddrPort{netip.AddrPortFrom(p.addr, Port)}, airtime(len(parts[i]), s.paths.rate)
+	}
+	if !s.maySpend(air, now) {
+		return
+	}
+	for _, to := range all {
+		s.send(kindRoot, 0, p.key, encode(rootPart{i, uint8(len(parts))}, parts[i]), to)
 	}
 }
 

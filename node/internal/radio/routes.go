@@ -174,7 +174,7 @@ func (s *station) addresses(methods method) (to []netip.AddrPort) {
 	if methods&byMulticast != 0 {
 		to = append(to, group)
 	}
-	if all, ok := subnetBroadcast(s.Addr); ok && methods&bySubnet != 0 {
+	if all, ok := subnetBroadcast(s.Addr); ok && methods&bySubnet != 0 && !s.routed() {
 		to = append(to, netip.AddrPortFrom(all, Port))
 	}
 	return to

@@ -23,6 +23,9 @@ func (s *station) pause(now time.Time) bool {
 	s.paused = s.silent()
 	if was && !s.paused {
 		s.company, s.hold = now, later(s.hold, now.Add(silenceHold))
+		if s.routed() {
+			s.paths.resume(now)
+		}
 	}
 	return s.paused
 }

@@ -162,7 +162,7 @@ func TestFramesFromBeforeTheVerdictAreKept(t *testing.T) {
 	a := keyedRadio(2400, 300*time.Millisecond, 0)
 	a.during(t, func(t *testing.T) {
 		h := a.add()
-		h.in <- datagram{[]byte{markFrame, 7}, netip.AddrPortFrom(addrOf(1), Port), time.Now()}
+		h.in <- datagram{data: []byte{markFrame, 7}, from: netip.AddrPortFrom(addrOf(1), Port), at: time.Now()}
 		a.add()
 		a.await("channel", time.Minute, onChannel)
 		frames := h.Channels()[0].frames
@@ -183,7 +183,7 @@ func TestASlowRecordingDecidesNothing(t *testing.T) {
 	a.during(t, func(t *testing.T) {
 		h := a.add()
 		for _, d := range recorded.tape {
-			h.in <- datagram{d.data, d.from, time.Now()}
+			h.in <- datagram{data: d.data, from: d.from, at: time.Now()}
 			time.Sleep(time.Second)
 		}
 		time.Sleep(2*slowHello + scanInterval)

@@ -40,6 +40,8 @@ type station struct {
 	shared  *shared
 	kick    chan struct{}
 	stop    context.CancelFunc
+	beyond  *fanout // of the routed station that shares the socket; may be nil
+	routing
 
 	mu        sync.Mutex
 	seq       uint32
@@ -103,6 +105,9 @@ func (s *station) run(ctx context.Context) {
 			s.receive(b, from, at)
 		}
 	})
+	if s.routed() {
+		reader.Go(func() { s.fanout.run(ctx) })
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -119,11 +124,17 @@ func (s *station) run(ctx context.Context) {
 
 // step does what is due and returns when to be called again.
 func (s *station) step() time.Time {
+	if s.routed() {
+		s.lookAround()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	if s.pause(now) {
 		return now.Add(scanInterval)
+	}
+	if s.routed() {
+		return s.stepRouted(now)
 	}
 	s.measure(now)
 	s.watchCongestion(now)
@@ -153,16 +164,7 @@ func (s *station) chooseMode(now time.Time) {
 	}
 	broadcast = broadcast && (s.channel != nil || !now.Before(s.opens))
 	if broadcast != (s.channel != nil) {
-		s.channel = nil
-		s.company = now
-		s.observed = 0
-		clear(s.neighbours)
-		clear(s.routes)
-		if broadcast {
-			s.channel = newChannel(s)
-			s.deliverEarly(now)
-		}
-		signal(s.shared.changed)
+		s.setChannel(broadcast, now)
 	}
 	if s.channel != nil || !now.Before(s.hold) {
 		s.early = nil
@@ -180,11 +182,28 @@ func (s *station) chooseMode(now time.Time) {
 	case isThin:
 		mode = Sparse
 	}
+	s.setMode(mode)
+}
+
+func (s *station) setChannel(open bool, now time.Time) {
+	s.channel = nil
+	s.company = now
+	s.observed = 0
+	clear(s.neighbours)
+	clear(s.routes)
+	if open {
+		s.channel = newChannel(s)
+		s.deliverEarly(now)
+	}
+	signal(s.shared.changed)
+}
+
+func (s *station) setMode(mode Mode) {
 	if mode == s.mode {
 		return
 	}
 	if mode.Thin() || s.mode.Thin() {
-		s.cfg.Log.Info("interface mode changed", "interface", s.Name, "mode", mode.String(), "rate", s.survey.rate)
+		s.cfg.Log.Info("interface mode changed", "interface", s.label(), "mode", mode.String(), "rate", s.survey.rate)
 	}
 	s.mode = mode
 	signal(s.shared.changed)
@@ -206,10 +225,22 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.heard += len(b) + Overhead
-	if len(b) > 0 && b[0] == markFrame {
-		s.receiveFrame(datagram{b, from, at})
-		return
+	d := datagram{data: b, from: from, at: at}
+	switch {
+	case len(b) == 0:
+	case s.routed():
+		s.receiveRouted(d)
+	case b[0] == markRouted && s.beyond != nil:
+		s.beyond.pass(d)
+	case b[0] == markFrame:
+		s.receiveFrame(d)
+	default:
+		s.receiveProbe(d)
 	}
+}
+
+func (s *station) receiveProbe(d datagram) {
+	b, from, at := d.data, d.from, d.at
 	if s.silent() || !s.crowd.Admit(from.Addr()) {
 		return
 	}
@@ -224,6 +255,11 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	}
 	s.crowd.Vouch(p.addr)
 	p.key, p.current = key, bytes.Equal(key, keys[0])
+	defer signal(s.kick)
+	if s.routed() {
+		s.hearRoutedProbe(p, h, body, d, now)
+		return
+	}
 	if s.remote(p) {
 		s.spacing.add(len(b), at)
 		s.meet(p, now)
@@ -241,7 +277,6 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	case kindRoot:
 		s.hearRoot(body, now)
 	}
-	signal(s.kick)
 }
 
 // receiveFrame takes a frame of the broadcast link.
@@ -296,11 +331,13 @@ func (s *station) airtime(size int) time.Duration {
 const replyRate, replyBurst = 100_000, 9_000_000
 
 // mayReply keeps replies to requests within a tenth of the channel, after a burst.
-func (s *station) mayReply(size int, now time.Time) bool {
+func (s *station) mayReply(size int, now time.Time) bool { return s.maySpend(s.airtime(size), now) }
+
+func (s *station) maySpend(air time.Duration, now time.Time) bool {
 	if s.replies.TokensAt(now) < 0 {
 		return false
 	}
-	for cost := s.airtime(size).Microseconds(); cost > 0; cost -= replyBurst { // a limiter ignores more than its burst
+	for cost := air.Microseconds(); cost > 0; cost -= replyBurst { // a limiter ignores more than its burst
 		s.replies.ReserveN(now, int(min(cost, replyBurst)))
 	}
 	return true

@@ -14,23 +14,34 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/mesh/egress"
 	"outrider/mesh/here"
 )
 
-// System lists this machine's interfaces, each with its first IPv4 address that on accepts.
+// System lists this machine's interfaces, each with its first IPv4 address that on accepts, and
+// again with its first such IPv6 address. A private IPv6 address is preferred, because it lasts.
 func System(on func(netip.Addr) bool) (out []Interface) {
-	for _, a := range here.Addrs() {
-		listed := slices.ContainsFunc(out, func(i Interface) bool { return i.index == a.Index })
-		if listed || !a.IP.Is4() || a.IP.IsLoopback() || !a.Carrier || a.Inner() || !on(a.IP) {
+	all := here.Addrs()
+	private := slices.DeleteFunc(slices.Clone(all), func(a here.Addr) bool { return a.IP.Is6() && !a.IP.IsPrivate() })
+	for _, a := range append(private, all...) {
+		listed := slices.ContainsFunc(out, func(i Interface) bool { return i.index == a.Index && i.Addr.Addr().Is4() == a.IP.Is4() })
+		if listed || a.IP.Is6() && !a.IP.IsGlobalUnicast() || a.IP.IsLoopback() || !a.Carrier || a.Inner() || !on(a.IP) {
 			continue
 		}
 		addr := netip.PrefixFrom(a.IP, a.Bits)
-		out = append(out, Interface{Name: a.Iface, Addr: addr, MTU: a.MTU, index: a.Index, Open: func() (Socket, error) { return openUDP(addr, a.Index) }})
+		out = append(out, Interface{
+			Name: a.Iface, Addr: addr, MTU: a.MTU, index: a.Index,
+			Open:   func() (Socket, error) { return openUDP(addr, a.Index) },
+			Routes: func(host netip.Addr) bool { return egress.InterfaceTo(host) == a.Index },
+		})
 	}
 	return out
 }
 
 func subnetBroadcast(p netip.Prefix) (netip.Addr, bool) {
+	if !p.Addr().Is4() {
+		return netip.Addr{}, false
+	}
 	a := p.Addr().As4()
 	binary.BigEndian.PutUint32(a[:], binary.BigEndian.Uint32(a[:])|^uint32(0)>>p.Bits())
 	return netip.AddrFrom4(a), p.Bits() < 31
@@ -40,6 +51,8 @@ type datagram struct {
 	data []byte
 	from netip.AddrPort
 	at   time.Time
+
+	following uint8 // from a routed header
 }
 
 // A udpSocket is the sockets of one interface. All nodes of a host share those on
@@ -53,7 +66,11 @@ type udpSocket struct {
 
 func openUDP(addr netip.Prefix, index int) (Socket, error) {
 	u := &udpSocket{in: make(chan datagram, 256)}
-	for _, at := range []netip.AddrPort{netip.AddrPortFrom(addr.Addr(), 0), netip.AddrPortFrom(addr.Addr(), Port), group} {
+	needed := []netip.AddrPort{netip.AddrPortFrom(addr.Addr(), 0), netip.AddrPortFrom(addr.Addr(), Port)}
+	if addr.Addr().Is4() {
+		needed = append(needed, group)
+	}
+	for _, at := range needed {
 		c, err := bind(at, index)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("bind to %s: %w", at, err), u.Close())
@@ -74,7 +91,11 @@ func openUDP(addr netip.Prefix, index int) (Socket, error) {
 
 // bind opens a socket for exactly one address. For a group, package net would bind to all.
 func bind(at netip.AddrPort, index int) (*net.UDPConn, error) {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	family := unix.AF_INET
+	if at.Addr().Is6() {
+		family = unix.AF_INET6
+	}
+	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -84,15 +105,16 @@ func bind(at netip.AddrPort, index int) (*net.UDPConn, error) {
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1)
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_ALL, 0)
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_DONT)
-	if at.Port() == 0 {
-		err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BROADCAST, 1), unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, membership))
-	} else {
+	switch {
+	case at.Port() != 0:
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+	case family == unix.AF_INET:
+		err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BROADCAST, 1), unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, membership))
 	}
 	if at == group { // if this fails, subnet broadcast remains
 		_ = unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_ADD_MEMBERSHIP, membership)
 	}
-	if err = errors.Join(err, unix.Bind(fd, &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()})); err != nil {
+	if err = errors.Join(err, unix.Bind(fd, sockaddr(at))); err != nil {
 		return nil, err
 	}
 	c, err := net.FilePacketConn(f)
@@ -100,6 +122,13 @@ func bind(at netip.AddrPort, index int) (*net.UDPConn, error) {
 		return nil, err
 	}
 	return c.(*net.UDPConn), nil
+}
+
+func sockaddr(at netip.AddrPort) unix.Sockaddr {
+	if at.Addr().Is4() {
+		return &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}
+	}
+	return &unix.SockaddrInet6{Port: int(at.Port()), Addr: at.Addr().As16()}
 }
 
 func (u *udpSocket) read(c *net.UDPConn) {
@@ -114,7 +143,7 @@ func (u *udpSocket) read(c *net.UDPConn) {
 			continue
 		}
 		select {
-		case u.in <- datagram{slices.Clone(b[:n]), from, arrival(control[:controlLen])}:
+		case u.in <- datagram{data: slices.Clone(b[:n]), from: from, at: arrival(control[:controlLen])}:
 		default:
 		}
 	}
@@ -146,7 +175,7 @@ func (u *udpSocket) Send(b []byte, to netip.AddrPort) error {
 		return err
 	}
 	closed := raw.Write(func(fd uintptr) bool {
-		err = unix.Sendto(int(fd), b, 0, &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()})
+		err = unix.Sendto(int(fd), b, 0, sockaddr(to))
 		return true // a full buffer loses the datagram
 	})
 	return errors.Join(closed, err)
