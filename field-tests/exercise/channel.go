@@ -11,15 +11,26 @@ import (
 )
 
 const (
-	udpOverhead = 42
-	queueLimit  = 2 * time.Second // of airtime in one radio
-	latency     = 20 * time.Millisecond
-	senseDelay  = 2 * time.Millisecond // until others notice a carrier
-	senseSlots  = 16
+	udpOverhead  = 42
+	ipv6Overhead = 20              // more than that
+	queueLimit   = 2 * time.Second // of airtime in one radio
+	latency      = 20 * time.Millisecond
+	senseDelay   = 2 * time.Millisecond // until others notice a carrier
+	senseSlots   = 16
 )
 
 // Addr is a node's address on the channel.
 func Addr(node int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 1, byte(node + 1)}) }
+
+// RoutedAddr is a node's address where each node has a subnet of its own. Node 0 has Addr(0).
+func RoutedAddr(node int) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 77, byte(node + 1), 1}), 24)
+}
+
+// RoutedAddr6 is RoutedAddr for IPv6.
+func RoutedAddr6(node int) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom16([16]byte{0xfd, 0x77, 7: byte(node + 1), 15: 1}), 64)
+}
 
 // A Channel is a Radio in memory, for real or virtual time.
 type Channel struct {
@@ -38,6 +49,7 @@ type Channel struct {
 type Port struct {
 	channel *Channel
 	node    int
+	addr    netip.Prefix
 	hears   []bool
 	queue   []datagram
 	inbox   chan datagram
@@ -50,6 +62,11 @@ type datagram struct {
 	at       time.Time
 }
 
+func (d datagram) toAll() bool {
+	addr := d.to.Addr()
+	return addr.IsMulticast() || addr.Is4() && addr.As4()[3] == 255
+}
+
 type burst struct {
 	from     *Port
 	start    time.Time
@@ -60,7 +77,7 @@ type burst struct {
 func NewChannel(nodes int, seed uint64) *Channel {
 	c := &Channel{rand: rand.New(rand.NewPCG(seed, 1))}
 	for i := range nodes {
-		c.ports = append(c.ports, &Port{channel: c, node: i, hears: make([]bool, nodes), inbox: make(chan datagram, 256)})
+		c.ports = append(c.ports, &Port{channel: c, node: i, addr: netip.PrefixFrom(Addr(i), 24), hears: make([]bool, nodes), inbox: make(chan datagram, 256)})
 	}
 	return c
 }
@@ -75,6 +92,22 @@ func (c *Channel) Tune(r Radio, hears func(a, b int) bool) {
 			p.hears[b] = a != b && hears(a, b)
 		}
 	}
+}
+
+// Route gives the nodes other addresses, before any of them is opened. Multicast and subnet
+// broadcast reach only the sender's subnet. Unicast reaches every node in range, and is not forwarded.
+func (c *Channel) Route(addr func(node int) netip.Prefix) {
+	for _, p := range c.ports {
+		p.addr = addr(p.node)
+	}
+}
+
+// Prefix returns a node's address with the length of its subnet.
+func (c *Channel) Prefix(node int) netip.Prefix { return c.ports[node].addr }
+
+// Routes reports whether an address is on this channel.
+func (c *Channel) Routes(host netip.Addr) bool {
+	return slices.ContainsFunc(c.ports, func(p *Port) bool { return p.addr.Addr() == host })
 }
 
 // Block has the channel drop the datagrams for which blocks is true, as a filter in a radio
@@ -105,7 +138,11 @@ func (c *Channel) airtime(d datagram) time.Duration {
 	if c.radio.Bps == 0 {
 		return 0
 	}
-	return c.radio.Keying + time.Duration(len(d.data)+udpOverhead)*8*time.Second/time.Duration(c.radio.Bps)
+	size := len(d.data) + udpOverhead
+	if d.to.Addr().Is6() {
+		size += ipv6Overhead
+	}
+	return c.radio.Keying + time.Duration(size)*8*time.Second/time.Duration(c.radio.Bps)
 }
 
 func (c *Channel) later(d time.Duration, do func()) {
@@ -121,7 +158,11 @@ func (p *Port) Send(b []byte, to netip.AddrPort) error {
 	c := p.channel
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	d := datagram{data: bytes.Clone(b), from: netip.AddrPortFrom(Addr(p.node), to.Port()), to: to}
+	d := datagram{data: bytes.Clone(b), from: netip.AddrPortFrom(p.addr.Addr(), to.Port()), to: to}
+	inSubnet := func(o *Port) bool { return o != p && p.addr.Contains(o.addr.Addr()) }
+	if d.toAll() && !slices.ContainsFunc(c.ports, inSubnet) { // the router does not put it on the air
+		return nil
+	}
 	queued := c.airtime(d)
 	for _, q := range p.queue {
 		queued += c.airtime(q)
@@ -187,7 +228,8 @@ func (c *Channel) transmit(p *Port) {
 
 func (c *Channel) land(d datagram, b *burst, to *Port) {
 	addr := d.to.Addr()
-	if !to.hears[b.from.node] || !addr.IsMulticast() && addr.As4()[3] != 255 && addr != Addr(to.node) || c.rand.Float64() < c.radio.Loss {
+	toAll := d.toAll() && b.from.addr.Contains(to.addr.Addr())
+	if !to.hears[b.from.node] || !toAll && addr != to.addr.Addr() || c.rand.Float64() < c.radio.Loss {
 		return
 	}
 	if c.blocks != nil && c.blocks(b.from.node, to.node, addr) {
