@@ -38,6 +38,9 @@ type Company struct {
 	Nets  []Net
 	Seed  uint64
 	TAK   bool // positions come from TAK clients and go to all, in the second phase only
+	// Speech has each team on a radio open its room's push-to-talk channel in the first phase. In
+	// the second, somebody in each speaks for 10 s in every minute.
+	Speech bool
 	// Off is switched off after the start, so that its team's mail is never confirmed. 0 for none.
 	Off int
 	// TeamPhoto and FarPhoto are the sizes of a file for the first team in the first phase, and of
@@ -62,15 +65,16 @@ type CompanyResult struct {
 	TeamText, Text, Flash, Photo Delays
 	FirstFlash                   time.Duration // from power-on until all have it
 	TeamAge, FarAge              Delays        // of positions within a team, and between teams
+	Speech                       Delays        // by packet and listener; Never for speech that was not live
 
 	IdleAir, TeamAir, AllAir, RestAir []float64
 }
 
 func (r CompanyResult) String() string {
 	delays := func(d Delays) string { return fmt.Sprintf("%d/%d p95 %v", d.Arrived(), len(d), d.Percentile(95)) }
-	return fmt.Sprintf("team texts %s; texts %s; FLASH %s, median %v; photos %s; first FLASH %v; position age p95 %v in a team, %v across; "+
+	return fmt.Sprintf("team texts %s; texts %s; FLASH %s, median %v; photos %s; speech %s; first FLASH %v; position age p95 %v in a team, %v across; "+
 		"airtime idle %.1f, teams %.1f, all %.1f, at rest %.1f %%", delays(r.TeamText), delays(r.Text), delays(r.Flash), r.Flash.Percentile(50),
-		delays(r.Photo), r.FirstFlash.Round(100*time.Millisecond), r.TeamAge.Percentile(95), r.FarAge.Percentile(95), r.IdleAir, r.TeamAir, r.AllAir, r.RestAir)
+		delays(r.Photo), delays(r.Speech), r.FirstFlash.Round(100*time.Millisecond), r.TeamAge.Percentile(95), r.FarAge.Percentile(95), r.IdleAir, r.TeamAir, r.AllAir, r.RestAir)
 }
 
 // Check fails unless everything has arrived.
@@ -89,6 +93,7 @@ type companyRun struct {
 	plan  Company
 	nets  CompanyField
 	rooms []string // by net; empty unless it is a team
+	talk  []*teamTalk
 
 	mu              sync.Mutex
 	mail            []mail
@@ -125,9 +130,13 @@ func RunCompany(ctx context.Context, p Company, f CompanyField) (res CompanyResu
 		}
 	}
 	res.IdleAir = c.airtime(p.Idle / 3)
+	if err := c.openTalk(); err != nil {
+		return res, err
+	}
 	c.startTeams()
 	res.TeamAir = c.airtime(p.Work)
 	c.startAll()
+	c.startSpeech()
 	res.AllAir = c.airtime(p.Work)
 	c.mark("drain")
 	until(ctx, p.Rest, func() bool {
@@ -139,6 +148,7 @@ func RunCompany(ctx context.Context, p Company, f CompanyField) (res CompanyResu
 	res.FirstFlash = c.delaysOf("first").Percentile(100)
 	pause(ctx, p.Rest/2)
 	res.RestAir = c.airtime(p.Rest / 2)
+	res.Speech = c.speechDelays()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	res.TeamAge, res.FarAge = slices.Sorted(slices.Values(c.teamAge)), slices.Sorted(slices.Values(c.farAge))
@@ -367,7 +377,7 @@ func (c *companyRun) sampleAges(node int, seen map[string]float64, elapsed time.
 func Company24() Company {
 	platoon := Radio{Bps: 256_000, Loss: .1}
 	return Company{
-		Nodes: 24, Seed: 1, TAK: true,
+		Nodes: 24, Seed: 1, TAK: true, Speech: true,
 		Nets: []Net{
 			{Name: "alpha", Radio: platoon, Nodes: []int{0, 1, 2, 3, 4, 5, 6}, Team: true},
 			{Name: "bravo", Radio: platoon, Nodes: []int{7, 8, 9, 10, 11, 12, 13}, Team: true},

@@ -101,6 +101,7 @@ func playSpeech(t *testing.T, c speechCase) {
 	withSpeechUnit(t, len(c.nodes), c.seed, func(u *speechUnit) {
 		room := u.room(c.nodes)
 		u.deploy([]*speechNet{&c.speechNet})
+		u.watch(c.nodes)
 		u.patrol(room, c.nodes)
 		time.Sleep(time.Minute)
 		closed := u.load(func() { time.Sleep(time.Minute) })[0]
@@ -122,7 +123,7 @@ func playSpeech(t *testing.T, c speechCase) {
 		}
 		u.speakInTurn(room, pages, c.within)
 		if c.file {
-			u.await("the photo", 10*time.Minute, func() bool { return !pages[1].arrival("photo.bin").IsZero() })
+			u.awaitArrival(1, "photo.bin", 10*time.Minute)
 		}
 		if got := u.channel(0); got.UnfitForSpeech || got.AirtimeS["speech"] == 0 {
 			u.t.Errorf("channel status = %+v, want one that is fit for speech and counts its airtime", got)
@@ -130,10 +131,10 @@ func playSpeech(t *testing.T, c speechCase) {
 	})
 }
 
-func (u *speechUnit) meet(pages []*speechPage, listeners int) time.Duration {
+func (u *speechUnit) meet(pages []*exercise.Talker, listeners int) time.Duration {
 	u.t.Helper()
 	return u.await("the list of listeners", 90*time.Second, func() bool {
-		return !slices.ContainsFunc(pages, func(p *speechPage) bool { return p.listening() != listeners })
+		return !slices.ContainsFunc(pages, func(p *exercise.Talker) bool { return p.Listeners() != listeners })
 	})
 }
 
@@ -143,9 +144,9 @@ func (u *speechUnit) channel(i int) wire.Channel {
 	return status.Channels[len(status.Channels)-1]
 }
 
-func (u *speechUnit) checkRefusal(p *speechPage) {
+func (u *speechUnit) checkRefusal(p *exercise.Talker) {
 	time.Sleep(time.Minute)
-	if got := p.speak(turnLength).refusal; got != "busy slow" {
+	if got := p.Speak(u.ctx, turnLength).Refusal; got != "busy slow" {
 		u.t.Errorf("a press is answered with %q, want busy slow", got)
 	}
 	if got := u.channel(0); !got.UnfitForSpeech || !got.TalkOpen {
@@ -164,9 +165,9 @@ func (u *speechUnit) sendPhoto(room string, size int) {
 }
 
 // speakInTurn has six transmissions, each with a FLASH from another node in its middle.
-func (u *speechUnit) speakInTurn(room string, pages []*speechPage, within time.Duration) {
-	var spurts []spoken
-	var flashes, all []time.Duration
+func (u *speechUnit) speakInTurn(room string, pages []*exercise.Talker, within time.Duration) {
+	var spurts []exercise.Spurt
+	var flashes, all exercise.Delays
 	load := u.load(func() {
 		for i := range 6 {
 			text, due := fmt.Sprint("contact ", i, strings.Repeat(" north", 11)), time.Now().Add(4*time.Second)
@@ -174,12 +175,11 @@ func (u *speechUnit) speakInTurn(room string, pages []*speechPage, within time.D
 				time.Sleep(time.Until(due))
 				u.insist((5*i+1)%len(pages), "POST", "messages", object{"in": room, "text": text, "precedence": "flash"}, nil)
 			})
-			spurts = append(spurts, pages[i%len(pages)].speak(turnLength))
+			spurts = append(spurts, pages[i%len(pages)].Speak(u.ctx, turnLength))
 			time.Sleep(turnLength)
-			for k, p := range pages {
+			for k := range pages {
 				if k != (5*i+1)%len(pages) {
-					u.await("a FLASH", time.Minute, func() bool { return !p.arrival(text).IsZero() })
-					flashes = append(flashes, p.arrival(text).Sub(due))
+					flashes = append(flashes, u.awaitArrival(k, text, time.Minute).Sub(due))
 				}
 			}
 		}
@@ -189,24 +189,24 @@ func (u *speechUnit) speakInTurn(room string, pages []*speechPage, within time.D
 	}
 	slices.Sort(flashes)
 	slices.Sort(all)
-	fmt.Printf("speech median %v, p95 %v; FLASH p95 %v; airtime %.0f %%\n", percentile(all, 50), percentile(all, 95), percentile(flashes, 95), load[0])
-	if got := percentile(flashes, 90); got > 5*time.Second {
+	fmt.Printf("speech median %v, p95 %v; FLASH p95 %v; airtime %.0f %%\n", all.Percentile(50), all.Percentile(95), flashes.Percentile(95), load[0])
+	if got := flashes.Percentile(90); got > 5*time.Second {
 		u.t.Errorf("FLASH during speech takes %v (p90), want 5 s at most", got)
 	}
 }
 
 // checkSpurt wants a transmission live at all listeners, and confirmed by them.
-func (u *speechUnit) checkSpurt(s spoken, pages []*speechPage, within time.Duration) []time.Duration {
+func (u *speechUnit) checkSpurt(s exercise.Spurt, pages []*exercise.Talker, within time.Duration) exercise.Delays {
 	u.t.Helper()
-	delays := s.delays(pages)
-	fmt.Printf("  p95 %v, most %v, confirmed by %d\n", percentile(delays, 95), percentile(delays, 100), s.confirmations())
+	delays := s.Delays(pages)
+	fmt.Printf("  p95 %v, most %v, confirmed by %d\n", delays.Percentile(95), delays.Percentile(100), s.Confirmations())
 	switch {
-	case s.refusal != "":
-		u.t.Errorf("the speaker is told %q, want to stay on the air", s.refusal)
-	case percentile(delays, 95) > within:
-		u.t.Errorf("speech is %v late (p95), want %v at most", percentile(delays, 95), within)
-	case s.confirmations() < len(pages)-2:
-		u.t.Errorf("%d of %d listeners confirm, want all but one at least", s.confirmations(), len(pages)-1)
+	case s.Refusal != "":
+		u.t.Errorf("the speaker is told %q, want to stay on the air", s.Refusal)
+	case delays.Percentile(95) > within:
+		u.t.Errorf("speech is %v late (p95), want %v at most", delays.Percentile(95), within)
+	case s.Confirmations() < len(pages)-2:
+		u.t.Errorf("%d of %d listeners confirm, want all but one at least", s.Confirmations(), len(pages)-1)
 	}
 	return delays
 }
@@ -230,10 +230,10 @@ func TestSpeechInACompany(t *testing.T) {
 		time.Sleep(15 * time.Second)
 
 		before := u.channel(0).AirtimeS["speech"]
-		spurts := []spoken{a[0].speak(turnLength), a[1].speak(turnLength), b[2].speak(turnLength)}
-		time.Sleep(turnLength)
-		for i, s := range spurts {
-			u.checkSpurt(s, [][]*speechPage{a, a, b}[i], time.Second)
+		for i, platoon := range [][]*exercise.Talker{a, a, b} {
+			s := platoon[i].Speak(u.ctx, turnLength)
+			time.Sleep(turnLength)
+			u.checkSpurt(s, platoon, time.Second)
 		}
 		if got := u.channel(0).AirtimeS["speech"] - before; got > .2 {
 			u.t.Errorf("talk within the platoons takes %.1f s of the command net, want none", got)
@@ -242,7 +242,7 @@ func TestSpeechInACompany(t *testing.T) {
 		all := u.listen(rooms[2], across)
 		fmt.Println("the company listens after", u.meet(all, len(all)))
 		for _, p := range all {
-			s := p.speak(turnLength)
+			s := p.Speak(u.ctx, turnLength)
 			time.Sleep(turnLength)
 			u.checkSpurt(s, all, 2*time.Second)
 		}

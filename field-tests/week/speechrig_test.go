@@ -1,14 +1,10 @@
 package week
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,11 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coder/websocket"
-
 	"outrider/field-tests/exercise"
-	"outrider/media/ptt"
-	"outrider/mesh/identity"
 	"outrider/node"
 	"outrider/node/api/wire"
 	"outrider/node/home"
@@ -40,9 +32,10 @@ type speechUnit struct {
 	squad *Squad
 	nets  []*speechNet
 	apis  []*wire.Client
-	users []identity.UserID
 	tasks sync.WaitGroup
 	ctx   context.Context
+
+	arrivals sync.Map // the time of each delivery
 }
 
 // withSpeechUnit enrols the nodes on a wire, and stops them after play.
@@ -54,7 +47,7 @@ func withSpeechUnit(t *testing.T, nodes int, seed uint64, play func(*speechUnit)
 		time.Sleep(time.Until(began))
 		ctx, cancel := context.WithCancel(t.Context())
 		s, err := newSquad(ctx, dir, exercise.Plan{Nodes: nodes - 1, Seed: seed}, pool, slog.New(slog.DiscardHandler))
-		u := &speechUnit{t: t, squad: s, ctx: ctx, apis: make([]*wire.Client, nodes), users: make([]identity.UserID, nodes)}
+		u := &speechUnit{t: t, squad: s, ctx: ctx, apis: make([]*wire.Client, nodes)}
 		u.must(err)
 		defer func() {
 			cancel()
@@ -112,14 +105,9 @@ func (u *speechUnit) start(i int) {
 		var health struct{ Enrolled bool }
 		return api.Do(u.ctx, "GET", "/v1/health", nil, &health) == nil && health.Enrolled
 	})
-	var session struct {
-		Token  string
-		UserID identity.UserID `json:"user_id"`
-	}
+	var session struct{ Token string }
 	u.insist(i, "POST", "session", wire.Login{User: exercise.Name(i), Password: userPassword}, &session)
 	u.apis[i].Token = session.Token
-	u.insist(i, "GET", "session", nil, &session)
-	u.users[i] = session.UserID
 }
 
 func (u *speechUnit) stop() {
@@ -232,198 +220,58 @@ func (u *speechUnit) patrol(room string, members []int) {
 	}
 }
 
-// A speechPage does what a browser does on a push-to-talk channel, without sound and encryption.
-// Like a browser, it can play a speaker's packets only once it has that speaker's key.
-type speechPage struct {
-	u       *speechUnit
-	conn    *websocket.Conn
-	answers chan ptt.Event
-
-	mu        sync.Mutex
-	self      ptt.ID
-	listeners []ptt.Listener
-	told      map[ptt.ID]bool      // the pages that have this page's key
-	keys      map[ptt.ID]time.Time // when the key of a page came
-	speakers  map[ptt.ID]ptt.ID    // by spurt
-	packets   map[ptt.ID][][2]time.Time
-	heardBy   map[ptt.ID]int
-	arrivals  map[string]time.Time // of texts and files
-}
-
 // listen opens the room's channel at each member's node.
-func (u *speechUnit) listen(room string, members []int) (pages []*speechPage) {
+func (u *speechUnit) listen(room string, members []int) (pages []*exercise.Talker) {
 	for _, i := range members {
-		header := http.Header{"Authorization": {"Bearer " + u.apis[i].Token}, "Outrider-Rooms": {"1"}}
-		conn, _, err := websocket.Dial(u.ctx, "ws://outrider/v1/rooms/"+room+"/net", &websocket.DialOptions{HTTPClient: u.apis[i].HTTP, HTTPHeader: header})
-		u.must(err)
-		p := &speechPage{
-			u: u, conn: conn, answers: make(chan ptt.Event, 64), told: map[ptt.ID]bool{}, keys: map[ptt.ID]time.Time{}, speakers: map[ptt.ID]ptt.ID{},
-			packets: map[ptt.ID][][2]time.Time{}, heardBy: map[ptt.ID]int{}, arrivals: map[string]time.Time{},
-		}
-		key := make([]byte, ptt.KeyBytes)
-		rand.Read(key)
-		p.say(object{"type": "listen", "user": u.users[i], "key": key})
-		u.tasks.Go(p.read)
-		events, err := u.apis[i].Send(u.ctx, wire.Request{Method: "GET", Path: "/v1/events"})
+		p, err := exercise.OpenTalker(u.ctx, u.apis[i], room)
 		u.must(err)
 		u.tasks.Go(func() {
-			defer events.Body.Close()
-			_ = wire.ReadEvents(events.Body, p.noteMessage) // it ends with the test
+			<-u.ctx.Done()
+			p.Close()
 		})
 		pages = append(pages, p)
 	}
 	return pages
 }
 
-func (p *speechPage) noteMessage(e wire.Event) (bool, error) {
+// watch notes when texts and files arrive at the members' nodes.
+func (u *speechUnit) watch(members []int) {
+	for _, i := range members {
+		events, err := u.apis[i].Send(u.ctx, wire.Request{Method: "GET", Path: "/v1/events"})
+		u.must(err)
+		u.tasks.Go(func() {
+			defer events.Body.Close()
+			_ = wire.ReadEvents(events.Body, func(e wire.Event) (bool, error) { // it ends with the test
+				u.noteMessage(i, e)
+				return true, nil
+			})
+		})
+	}
+}
+
+type delivery struct {
+	node int
+	key  string // the text, or the file's name
+}
+
+func (u *speechUnit) noteMessage(i int, e wire.Event) {
 	var m wire.Message
-	if json.Unmarshal(e.Data, &m) != nil {
-		return true, nil
-	}
-	key := ""
-	if m.Text != nil {
-		key = *m.Text
-	} else if m.File != nil && m.File.Complete {
-		key = m.File.Name
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.arrivals[key] = cmp.Or(p.arrivals[key], time.Now())
-	return true, nil
-}
-
-func (p *speechPage) arrival(key string) time.Time {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.arrivals[key]
-}
-
-func (p *speechPage) say(o object) {
-	b, _ := json.Marshal(o)
-	_ = p.conn.Write(p.u.ctx, websocket.MessageText, b) // a closed socket shows as missing speech
-}
-
-func (p *speechPage) read() {
-	defer p.conn.CloseNow()
-	for {
-		kind, b, err := p.conn.Read(p.u.ctx)
-		if err != nil {
-			return
-		}
-		e := ptt.Event{Type: "packet", Packet: b}
-		if kind == websocket.MessageText && json.Unmarshal(b, &e) != nil {
-			p.u.t.Errorf("the node sends %q", b)
-		}
-		p.note(e)
-		switch {
-		case e.Type == "beat":
-			p.say(object{"type": "beat"})
-		case e.Type == "end" && e.Whole:
-			p.say(object{"type": "heard", "spurt": e.Spurt})
-		case e.Type == "granted" || e.Type == "busy" || e.Type == "lost":
-			p.answers <- e
-		}
+	switch {
+	case json.Unmarshal(e.Data, &m) != nil:
+	case m.Text != nil:
+		u.arrivals.LoadOrStore(delivery{i, *m.Text}, time.Now())
+	case m.File != nil && m.File.Complete:
+		u.arrivals.LoadOrStore(delivery{i, m.File.Name}, time.Now())
 	}
 }
 
-func (p *speechPage) note(e ptt.Event) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch e.Type {
-	case "people":
-		p.self, p.listeners = e.Page, e.Listeners
-	case "box":
-		p.keys[e.Page] = cmp.Or(p.keys[e.Page], time.Now())
-	case "start":
-		p.speakers[e.Spurt] = e.Page
-	case "heard":
-		p.heardBy[e.Spurt] += len(e.Users)
-	case "packet":
-		spurt, spoken := ptt.ID(e.Packet), time.Unix(0, int64(binary.BigEndian.Uint64(e.Packet[8:])))
-		p.packets[spurt] = append(p.packets[spurt], [2]time.Time{spoken, time.Now()})
-	}
-}
-
-func (p *speechPage) listening() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.listeners)
-}
-
-// handOutKey sends a box to each listener that has none from this page.
-func (p *speechPage) handOutKey() {
-	var boxes []ptt.Box
-	p.mu.Lock()
-	for _, l := range p.listeners {
-		if l.Page != p.self && !p.told[l.Page] {
-			p.told[l.Page] = true
-			boxes = append(boxes, ptt.Box{To: l.Page, Box: make([]byte, 52)})
-		}
-	}
-	p.mu.Unlock()
-	p.say(object{"type": "boxes", "boxes": boxes})
-}
-
-// A spoken is the outcome of one press of the button.
-type spoken struct {
-	id      ptt.ID
-	by      *speechPage
-	packets int
-	refusal string // the type and reason of the event that took the speaker off the air
-}
-
-func (p *speechPage) speak(d time.Duration) spoken {
-	s := spoken{by: p}
-	rand.Read(s.id[:])
-	p.say(object{"type": "press", "spurt": s.id})
-	e := <-p.answers
-	if e.Type == "granted" {
-		p.handOutKey()
-	}
-	for end := time.Now().Add(d); e.Type == "granted" && time.Now().Before(end); s.packets++ {
-		time.Sleep(time.Duration(e.Bundle) * ptt.Frame)
-		packet := make([]byte, e.Bundle*ptt.FrameBytes+20)
-		binary.BigEndian.PutUint64(packet, uint64(time.Now().UnixNano()))
-		_ = p.conn.Write(p.u.ctx, websocket.MessageBinary, packet)
-		if len(p.answers) > 0 {
-			e = <-p.answers
-		}
-	}
-	if e.Type != "granted" {
-		s.refusal = e.Type + " " + e.Reason
-	}
-	p.say(object{"type": "release", "whole": true})
-	return s
-}
-
-// delays returns for each listener and packet the time from the speaker's browser until it could
-// be played, or exercise.Never.
-func (s spoken) delays(pages []*speechPage) (all []time.Duration) {
-	for _, p := range pages {
-		p.mu.Lock()
-		key, got := p.keys[p.speakers[s.id]], p.packets[s.id]
-		p.mu.Unlock()
-		for i := 0; i < s.packets && p != s.by; i++ {
-			if i < len(got) && !key.IsZero() {
-				all = append(all, max(got[i][1].Sub(got[i][0]), key.Sub(got[i][0])))
-			} else {
-				all = append(all, exercise.Never)
-			}
-		}
-	}
-	slices.Sort(all)
-	return all
-}
-
-func (s spoken) confirmations() int {
-	s.by.mu.Lock()
-	defer s.by.mu.Unlock()
-	return s.by.heardBy[s.id]
-}
-
-func percentile(sorted []time.Duration, p int) time.Duration {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[(len(sorted)-1)*p/100].Round(10 * time.Millisecond)
+// awaitArrival returns when a text or file arrived at a watched node.
+func (u *speechUnit) awaitArrival(i int, key string, most time.Duration) time.Time {
+	u.t.Helper()
+	var at any
+	u.await(key, most, func() (ok bool) {
+		at, ok = u.arrivals.Load(delivery{i, key})
+		return ok
+	})
+	return at.(time.Time)
 }
