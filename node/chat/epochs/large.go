@@ -165,6 +165,12 @@ func (ep *Epochs) InLarge(c identity.Conversation) bool {
 	return info.Large
 }
 
+// Started reports whether this device holds an epoch of a conversation.
+func (ep *Epochs) Started(c identity.Conversation) bool {
+	_, held := ep.Ring.Newest(ep.SealedAs(c))
+	return held
+}
+
 // Current returns a conversation's newest epoch, and whether it has exactly the current devices.
 func (ep *Epochs) Current(c identity.Conversation) (envelope.EpochID, bool) {
 	e, _ := ep.Ring.Newest(ep.SealedAs(c))

@@ -1,6 +1,7 @@
 package users
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -211,4 +212,46 @@ func TestTAKPositionsReachANewUserAndARestoredNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The members send their first positions within the same minute, and cannot hear each other yet.
+func TestOnASlowRadioMembersTakeTurnsToSendTheFirstKey(t *testing.T) {
+	const all = "ABCDEFGHIJ"
+	inSquad(t, len(all), func(t *testing.T, q *squad) {
+		q.meetFor(time.Second)
+		for _, n := range q.nodes {
+			n.change(func() { n.channel = chat.Channel{RateBps: 9600, Nodes: len(all)} })
+		}
+		round := func(by string, lat float64) (senders string) {
+			for _, name := range strings.Split(by, "") {
+				others := strings.Replace(all, name, "", 1)
+				if got := q.broadcast(name, lat, q.ids(others)); got != others {
+					t.Errorf("%s served %q, want %q and no direct copies", name, got, others)
+				}
+				if len(q.one(name).rows()) > 0 {
+					senders += name
+				}
+			}
+			return senders
+		}
+		byRank := strings.Split(all, "")
+		slices.SortFunc(byRank, func(a, b string) int { return bytes.Compare(q.one(a).user.id[:], q.one(b).user.id[:]) })
+		// The first in rank has no TAK client. A turn is 22.5 s.
+		present := strings.Join(byRank[1:], "")
+		if got := round(present, 1); got != "" {
+			t.Fatalf("%q have sent a key at once", got)
+		}
+		q.rest(30 * time.Second)
+		if got := round(present, 2); got != byRank[1] {
+			t.Fatalf("%q have sent a key after one turn, want %q", got, byRank[1])
+		}
+		q.settle()
+		round(present, 3)
+		q.settle()
+		want := map[string]float64{}
+		for _, name := range byRank[1:] {
+			want[name] = 3
+		}
+		q.wantPlaces(byRank[0], want)
+	})
 }

@@ -37,6 +37,25 @@ func (c *Config) OnThinChannel() bool {
 	return c.HasPacketRadio() || c.Channel != nil && c.Channel().Thin()
 }
 
+// SlowestRate returns the rate of the slowest radio that mail to some users is known to cross, or 0.
+func (c *Config) SlowestRate(to []identity.UserID) (rateBps uint64) {
+	if c.SlowestHop != nil {
+		var nodes []identity.NodeID
+		for _, u := range to {
+			nodes = append(nodes, c.Roster.NodesOf(u)...)
+		}
+		_, rateBps = c.SlowestHop(nodes)
+	}
+	if c.Channel == nil || c.BesidePacketRadio() {
+		return rateBps
+	}
+	own := c.Channel()
+	if own.Thin() && (rateBps == 0 || own.RateBps < rateBps) {
+		return own.RateBps
+	}
+	return rateBps
+}
+
 // BesidePacketRadio tells whether the node has a packet radio that no neighbour needs now.
 func (c *Config) BesidePacketRadio() bool {
 	return c.HasPacketRadio() && c.AllOverIP != nil && c.AllOverIP()
