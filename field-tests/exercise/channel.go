@@ -22,14 +22,28 @@ const (
 // Addr is a node's address on the channel.
 func Addr(node int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 1, byte(node + 1)}) }
 
-// RoutedAddr is a node's address where each node has a subnet of its own. Node 0 has Addr(0).
-func RoutedAddr(node int) netip.Prefix {
-	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 77, byte(node + 1), 1}), 24)
-}
+// An Addressing is how the nodes of a channel are numbered.
+type Addressing uint8
 
-// RoutedAddr6 is RoutedAddr for IPv6.
-func RoutedAddr6(node int) netip.Prefix {
-	return netip.PrefixFrom(netip.AddrFrom16([16]byte{0xfd, 0x77, 7: byte(node + 1), 15: 1}), 64)
+// On a routed channel each node has a subnet of its own, so no broadcast passes.
+const (
+	Flat Addressing = iota
+	RoutedIPv4
+	RoutedIPv6
+)
+
+func (a Addressing) String() string { return [...]string{"flat", "routed IPv4", "routed IPv6"}[a] }
+
+// Prefix returns the address and subnet of a node on one of several nets. Node 0 of net 0 has
+// Addr(0), except on IPv6.
+func (a Addressing) Prefix(net, node int) netip.Prefix {
+	switch a {
+	case RoutedIPv4:
+		return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(77 + net), byte(node + 1), 1}), 24)
+	case RoutedIPv6:
+		return netip.PrefixFrom(netip.AddrFrom16([16]byte{0xfd, byte(0x77 + net), 7: byte(node + 1), 15: 1}), 64)
+	}
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(77 + net), 1, byte(node + 1)}), 24)
 }
 
 // A Channel is a Radio in memory, for real or virtual time.
@@ -94,11 +108,11 @@ func (c *Channel) Tune(r Radio, hears func(a, b int) bool) {
 	}
 }
 
-// Route gives the nodes other addresses, before any of them is opened. Multicast and subnet
+// Number gives the nodes the addresses of a net, before any of them is opened. Multicast and subnet
 // broadcast reach only the sender's subnet. Unicast reaches every node in range, and is not forwarded.
-func (c *Channel) Route(addr func(node int) netip.Prefix) {
+func (c *Channel) Number(a Addressing, net int) {
 	for _, p := range c.ports {
-		p.addr = addr(p.node)
+		p.addr = a.Prefix(net, p.node)
 	}
 }
 

@@ -30,6 +30,8 @@ type Radio struct {
 	// Collisions makes senders listen before they talk, instead of taking turns. Frames
 	// that overlap at a receiver are lost, as those of hidden nodes do.
 	Collisions bool
+	// Addressing is fixed when a field is made, and only for nodes in virtual time.
+	Addressing Addressing
 }
 
 // A Plan is one run.

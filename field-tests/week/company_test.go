@@ -3,7 +3,6 @@ package week
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -32,6 +31,7 @@ func newCompany(ctx context.Context, dir string, p exercise.Company, pool realTi
 	c := &company{Squad: s, nets: p.Nets}
 	for i, n := range p.Nets {
 		channel := exercise.NewChannel(p.Nodes, p.Seed+uint64(i))
+		channel.Number(n.Addressing, 1+i)
 		channel.Tune(n.Radio, n.Hears)
 		c.channels = append(c.channels, channel)
 	}
@@ -39,6 +39,7 @@ func newCompany(ctx context.Context, dir string, p exercise.Company, pool realTi
 		equip := b.adjustOptions
 		b.adjustOptions = func(o *node.Options, l *nodeRun) {
 			equip(o, l)
+			o.Config.Gossip.Seeds = append(o.Config.Gossip.Seeds, c.seeds(i)...)
 			interfaces := c.interfaces(i)
 			o.Around.Interfaces = func() []node.Interface { return interfaces }
 		}
@@ -52,10 +53,18 @@ func (c *company) interfaces(of int) (list []node.Interface) {
 		if !c.deployed.Load() || n.Bps == 0 || !slices.Contains(n.Nodes, of) {
 			continue
 		}
-		subnet := byte(2 + i)
-		list = append(list, node.Interface{Name: n.Name, Addr: netip.PrefixFrom(inSubnet(exercise.Addr(of), subnet), 24), MTU: 1500, Open: func() (node.Socket, error) {
-			return renumbered{c.channels[i].Open(of), subnet}, nil
-		}})
+		list = append(list, radioOn(c.channels[i], n.Name, of))
+	}
+	return list
+}
+
+// seeds lists one address on each routed net of a node.
+func (c *company) seeds(of int) (list []string) {
+	for i, n := range c.nets {
+		place := slices.Index(n.Nodes, of)
+		if c.deployed.Load() && n.Addressing != exercise.Flat && place > 0 {
+			list = append(list, seedAddr(c.channels[i], n.Nodes[seedPlace(place, n.Range)]))
+		}
 	}
 	return list
 }
@@ -76,33 +85,6 @@ func (c *company) Deploy() error {
 func (c *company) NetAirtime(net int) time.Duration {
 	air, _ := c.channels[net].Counters()
 	return air
-}
-
-// renumbered is a radio in a subnet of its own, since all channels use the same addresses.
-type renumbered struct {
-	node.Socket
-	subnet byte
-}
-
-func inSubnet(a netip.Addr, subnet byte) netip.Addr {
-	if a.IsMulticast() {
-		return a
-	}
-	b := a.As4()
-	b[2] = subnet
-	return netip.AddrFrom4(b)
-}
-
-func (r renumbered) Send(b []byte, to netip.AddrPort) error {
-	return r.Socket.Send(b, netip.AddrPortFrom(inSubnet(to.Addr(), exercise.Addr(0).As4()[2]), to.Port()))
-}
-
-func (r renumbered) Recv(ctx context.Context) ([]byte, netip.AddrPort, time.Time, error) {
-	b, from, at, err := r.Socket.Recv(ctx)
-	if err == nil {
-		from = netip.AddrPortFrom(inSubnet(from.Addr(), r.subnet), from.Port())
-	}
-	return b, from, at, err
 }
 
 // playCompany plays a company in virtual time, and fails unless everything arrives.

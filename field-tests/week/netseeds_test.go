@@ -21,7 +21,7 @@ func frameTime(n exercise.Net) time.Duration {
 	if n.Range > 0 {
 		hops = (len(n.Nodes) - 2 + n.Range) / n.Range
 	}
-	return time.Duration(hops) * (n.Keying + 500*8*time.Second/time.Duration(n.Bps))
+	return time.Duration(hops) * frameOn(n.Radio, len(n.Nodes), n.Range)
 }
 
 func drawNet(r *rand.Rand) (n exercise.Net) {
@@ -48,6 +48,9 @@ func drawCompany(seed uint64) exercise.Company {
 	for i := range 2 + r.IntN(3) {
 		n := drawNet(r)
 		n.Name = fmt.Sprint("net", i)
+		if n.Bps > 0 {
+			n.Addressing = drawAddressing(seed, i)
+		}
 		if i > 0 {
 			parent := p.Nets[r.IntN(i)].Nodes
 			for _, k := range r.Perm(len(parent))[:1+r.IntN(4)/3] {
@@ -79,7 +82,7 @@ func drawCompany(seed uint64) exercise.Company {
 func describeNets(nets []exercise.Net) string {
 	var list []string
 	for _, n := range nets {
-		list = append(list, fmt.Sprintf("%v %d bit/s, keying %v, loss %v, collisions %t, range %d, team %t", n.Nodes, n.Bps, n.Keying, n.Loss, n.Collisions, n.Range, n.Team))
+		list = append(list, fmt.Sprintf("%v %v, %d bit/s, keying %v, loss %v, collisions %t, range %d, team %t", n.Nodes, n.Addressing, n.Bps, n.Keying, n.Loss, n.Collisions, n.Range, n.Team))
 	}
 	return strings.Join(list, "; ")
 }

@@ -30,10 +30,11 @@ func drawRadio(seed uint64) drawnRadio {
 	if r.IntN(3) == 0 {
 		p.Range = (p.Nodes + 1) / 2
 	}
+	p.Addressing = drawAddressing(seed, 0)
 	if seed == 0 {
 		p.Radio, p.Nodes, p.Range = exercise.Radio{Bps: 2400, Keying: 300 * time.Millisecond, Loss: .1}, 5, 0
 	}
-	d := drawnRadio{Plan: p, frame: p.Keying + 500*8*time.Second/time.Duration(p.Bps), hops: 1}
+	d := drawnRadio{Plan: p, frame: frameOn(p.Radio, p.Nodes, p.Range), hops: 1}
 	if p.Range > 0 && p.Range < p.Nodes-1 {
 		d.hops = 2
 	}
@@ -45,7 +46,7 @@ func drawRadio(seed uint64) drawnRadio {
 }
 
 func (d drawnRadio) String() string {
-	return fmt.Sprintf("%d nodes, %d hops, %d bit/s, keying %v, loss %v, collisions %t", d.Nodes, d.hops, d.Bps, d.Keying, d.Loss, d.Collisions)
+	return fmt.Sprintf("%d nodes, %d hops, %v, %d bit/s, keying %v, loss %v, collisions %t", d.Nodes, d.hops, d.Addressing, d.Bps, d.Keying, d.Loss, d.Collisions)
 }
 
 // TestRadioSeeds switches whole nodes on together, on radios that seeds draw. RADIO_FIRST and
@@ -87,7 +88,7 @@ func inOwnProcess(t *testing.T, test, variable string) {
 }
 
 func playRadio(t *testing.T, d drawnRadio) {
-	result, _ := playPlan(t, d.Plan)
+	result := playAddressed(t, d.Plan)
 	fmt.Printf("%v: %v; at rest %.1f %%; FLASH median %v, frame %v\n", d, result, result.RestPercent, result.Flash.Percentile(50), d.frame)
 	if err := result.Check(100); err != nil {
 		t.Error(err)

@@ -4,34 +4,31 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"outrider/field-tests/exercise"
 	"outrider/node"
-	"outrider/node/home"
 )
 
 // A routedRow is a unit whose radios route: no broadcast passes, and all nodes know only the first.
 type routedRow struct {
 	exercise.Row
-	addr  func(node int) netip.Prefix
 	flash time.Duration // the median, at most
 }
 
 func routedRows() []routedRow {
 	row := func(name string, r exercise.Radio, nodes int, events bool, airtime float64, flash time.Duration) routedRow {
-		p := exercise.Plan{Radio: r, Nodes: nodes, Events: events, Seed: 1, Idle: 2 * time.Minute, Work: 6 * time.Minute}
-		out := routedRow{exercise.Row{Name: name, Plan: p, Arrive: 100, Airtime: airtime, Short: name == "64k"}, exercise.RoutedAddr, flash}
+		r.Addressing = exercise.RoutedIPv4
 		if strings.HasSuffix(name, "ipv6") {
-			out.addr = exercise.RoutedAddr6
+			r.Addressing = exercise.RoutedIPv6
 		}
-		return out
+		p := exercise.Plan{Radio: r, Nodes: nodes, Events: events, Seed: 1, Idle: 2 * time.Minute, Work: 6 * time.Minute}
+		return routedRow{exercise.Row{Name: name, Plan: p, Arrive: 100, Airtime: airtime, Short: name == "64k"}, flash}
 	}
 	return []routedRow{
 		row("64k", exercise.Radio{Bps: 64_000, Loss: .05}, 6, false, 30, 2*time.Second),
@@ -55,16 +52,7 @@ func TestRoutedRadios(t *testing.T) {
 		case only == row.Name:
 			playRouted(t, row)
 		case only == "all" || only == "" && row.Short:
-			t.Run(row.Name, func(t *testing.T) {
-				t.Parallel()
-				cmd := exec.Command(os.Args[0], "-test.run=^TestRoutedRadios$")
-				cmd.Env = append(os.Environ(), "GOGC=400", "ROUTED="+row.Name)
-				out, err := cmd.CombinedOutput()
-				t.Log(strings.TrimSpace(string(out)))
-				if err != nil {
-					t.Error(err)
-				}
-			})
+			t.Run(row.Name, func(t *testing.T) { inOwnProcess(t, "TestRoutedRadios", "ROUTED="+row.Name) })
 		default:
 			continue
 		}
@@ -79,46 +67,81 @@ func playRouted(t *testing.T, row routedRow) {
 	if os.Getenv("WEEK_SEED") != "" {
 		row.Seed = number(t, "WEEK_SEED")
 	}
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "error"))); err != nil {
-		t.Fatal(err)
+	result := playAddressed(t, row.Plan)
+	fmt.Printf("%s: %v\n", row.Name, result)
+	if err := row.Check(result); err != nil {
+		t.Error(err)
 	}
-	home.SealAtFloor()
-	dir, pool := scratch(t), newRealTimePool()
-	defer pool.close()
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(began))
-		s, err := newSquad(t.Context(), dir, row.Plan, pool, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
-		if err != nil {
-			t.Fatal(err)
-		}
-		route(s, row.addr)
-		result, err := exercise.Run(t.Context(), row.Plan, s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		fmt.Printf("%s: %v\n", row.Name, result)
-		if err := row.Check(result); err != nil {
-			t.Error(err)
-		}
-		if got := result.Flash.Percentile(50); got > row.flash {
-			t.Errorf("the median FLASH takes %v, want at most %v", got, row.flash)
-		}
-	})
+	if got := result.Flash.Percentile(50); got > row.flash {
+		t.Errorf("the median FLASH takes %v, want at most %v", got, row.flash)
+	}
 }
 
-// route gives the nodes of a squad routed addresses, and the first node as their seed.
-func route(s *Squad, addr func(node int) netip.Prefix) {
-	s.channel.Route(addr)
+// playAddressed plays an exercise in virtual time, with the plan's addressing.
+func playAddressed(t *testing.T, p exercise.Plan) (result exercise.Result) {
+	inVirtualTime(t, func(t *testing.T, dir string, pool realTimePool, log *slog.Logger) {
+		s, err := newSquad(t.Context(), dir, p, pool, log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Addressing != exercise.Flat {
+			route(s, p)
+		}
+		result, err = exercise.Run(t.Context(), p, s)
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	return result
+}
+
+// route gives the nodes of a squad routed addresses and a seed.
+func route(s *Squad, p exercise.Plan) {
+	s.channel.Number(p.Addressing, 0)
 	for i, b := range s.w.boards {
 		equip := b.adjustOptions
 		b.adjustOptions = func(o *node.Options, l *nodeRun) {
 			equip(o, l)
-			o.Config.Gossip.Seeds = []string{netip.AddrPortFrom(addr(0).Addr(), 7410).String()}
-			o.Around.Interfaces = func() []node.Interface {
-				open := func() (node.Socket, error) { return s.channel.Open(i), nil }
-				return []node.Interface{{Name: "air", Addr: s.channel.Prefix(i), MTU: 1500, Routes: s.channel.Routes, Open: open}}
-			}
+			o.Config.Gossip.Seeds = []string{seedAddr(s.channel, seedPlace(i, p.Range))}
+			o.Around.Interfaces = func() []node.Interface { return []node.Interface{radioOn(s.channel, "air", i)} }
 		}
 	}
+}
+
+// seedPlace returns the first place of a line that is in range of a given one. A range of 0 is unlimited.
+func seedPlace(place, reach int) int {
+	if reach == 0 {
+		return 0
+	}
+	return max(place-reach, 0)
+}
+
+func seedAddr(c *exercise.Channel, of int) string {
+	return netip.AddrPortFrom(c.Prefix(of).Addr(), 7410).String()
+}
+
+// radioOn returns a node's interface to a channel.
+func radioOn(c *exercise.Channel, name string, of int) node.Interface {
+	open := func() (node.Socket, error) { return c.Open(of), nil }
+	return node.Interface{Name: name, Addr: c.Prefix(of), MTU: 1500, Routes: c.Routes, Open: open}
+}
+
+// drawAddressing makes a quarter of the nets routed, half of them on IPv6. Its random stream is its own.
+func drawAddressing(seed uint64, net int) exercise.Addressing {
+	switch rand.New(rand.NewPCG(seed, 514+uint64(net))).IntN(8) {
+	case 0:
+		return exercise.RoutedIPv4
+	case 1:
+		return exercise.RoutedIPv6
+	}
+	return exercise.Flat
+}
+
+// frameOn is the airtime of a short message on one hop. A routed frame is sent once for each neighbour.
+func frameOn(r exercise.Radio, nodes, reach int) time.Duration {
+	copies := 1
+	if r.Addressing != exercise.Flat {
+		copies = min(nodes-1, cmp.Or(2*reach, nodes))
+	}
+	return time.Duration(copies) * (r.Keying + 500*8*time.Second/time.Duration(r.Bps))
 }
