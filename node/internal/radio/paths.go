@@ -15,6 +15,9 @@ const (
 	maxKnownHosts = 32
 	// maxOutdated is the number of members that hold only an older secret and have no contact.
 	maxOutdated = 2
+	// answerHold is how long links wait at the start for the first sign of a host. It is short, because
+	// a seed behind NAT or a firewall, or of an earlier release, never answers.
+	answerHold = time.Second
 )
 
 // surroundings are what the rest of the node tells the paths of an interface.

@@ -31,7 +31,7 @@ func newRoutedStation(i Interface, socket Socket, sharesSocket bool, c Config, s
 	f.silent = s.silent
 	s.fanout = f
 	s.paths = &paths{
-		self: c.Self, subnet: i.Addr, routes: i.Routes, hosts: map[netip.Addr]*farHost{}, hold: s.hold,
+		self: c.Self, subnet: i.Addr, routes: i.Routes, hosts: map[netip.Addr]*farHost{}, hold: s.started.Add(answerHold),
 		schedule: schedule{requests: map[uint32]*pathRequest{}},
 	}
 	s.paths.largest = s.frameSize()
@@ -86,7 +86,7 @@ func (s *station) lookAround() {
 func (s *station) stepRouted(now time.Time) time.Time {
 	p := s.paths
 	if p.around.busy && p.usual() == unmeasured {
-		p.hold = later(p.hold, now.Add(silenceHold))
+		p.hold = later(p.hold, now.Add(answerHold))
 	}
 	p.evaluate(now)
 	s.reviewPaths(now)
@@ -308,14 +308,16 @@ func (s *station) serveHost(h *farHost, node ShortID, now time.Time) bool {
 func (r *Radios) surroundingsOf(routed *station) surroundings {
 	around, isThin := surroundings{site: r.cfg.Self, elsewhere: map[ShortID]bool{}}, false
 	v6, now := routed.Addr.Addr().Is6(), time.Now()
+	measuring, onLink := false, false
 	r.each(func(s *station) {
 		switch {
 		case s == routed:
 			isThin = s.paths.thin > 0
+			onLink = len(s.paths.list(func(h *farHost) bool { return s.Addr.Contains(h.addr) })) > 0
 		case s.Name != routed.Name:
 		case !s.routed():
 			around.flat = !s.met.IsZero()
-			around.busy = s.mode == Measuring && (around.flat || v6)
+			measuring = s.mode == Measuring
 			maps.Copy(around.elsewhere, s.neighbours)
 			for node := range s.neighbours {
 				around.site = min(around.site, node)
@@ -326,6 +328,7 @@ func (r *Radios) surroundingsOf(routed *station) surroundings {
 			}
 		}
 	})
+	around.busy = measuring && (around.flat || onLink) // probes would disturb that measurement
 	if isThin && r.cfg.Nearby != nil {
 		for _, node := range r.cfg.Nearby(routed.Addr) {
 			around.site = min(around.site, node)

@@ -296,7 +296,7 @@ func TestHostsThatDoNotAnswerGetLinks(t *testing.T) {
 		a.set(func() { a.drops = func(_, to int, dst netip.Addr) bool { return dst != addrOf(to) } })
 		h.SetKnown(addrsOf(200))
 		_, before := h.Holds()
-		time.Sleep(silenceHold + 2*reviewPause)
+		time.Sleep(answerHold + 2*reviewPause)
 		if held, opened := h.Holds(); held || opened == before || !h.Path(addrOf(1)).Open() {
 			t.Errorf("held = %t after the first wait, want all hosts open", held)
 		}
@@ -318,6 +318,65 @@ func TestHostsThatDoNotAnswerGetLinks(t *testing.T) {
 			t.Errorf("status = %+v, want only the subnet", got)
 		}
 	})
+}
+
+// A deadSocket is on a subnet without other nodes.
+type deadSocket struct{}
+
+func (deadSocket) Send([]byte, netip.AddrPort) error { return nil }
+func (deadSocket) Close() error                      { return nil }
+
+func (deadSocket) Recv(ctx context.Context) ([]byte, netip.AddrPort, time.Time, error) {
+	<-ctx.Done()
+	return nil, netip.AddrPort{}, time.Time{}, ctx.Err()
+}
+
+// dualStack gives a node an IPv6 subnet of its own, and an IPv4 address on the same interface.
+func dualStack(c *Config) {
+	onIPv6(c)
+	list := c.Interfaces
+	c.Interfaces = func() []Interface {
+		v6 := list()[0]
+		v6.Addr = netip.PrefixFrom(v6.Addr.Addr(), 128)
+		v4 := v6
+		v4.Addr = netip.MustParsePrefix("198.51.100.1/24")
+		v4.Open = func() (Socket, error) { return deadSocket{}, nil }
+		return []Interface{v4, v6}
+	}
+}
+
+// The measurement hardly delays the first link to a seed on a fast path, whatever its firewall drops.
+func TestAFarSeedIsDialledSoon(t *testing.T) {
+	const seed, caller = 0, 1
+	for name, c := range map[string]struct {
+		drops func(from int) bool
+		most  time.Duration
+	}{
+		"open":           {func(int) bool { return false }, 300 * time.Millisecond},
+		"nothing passes": {func(int) bool { return true }, 1500 * time.Millisecond},
+		"nothing leaves": {func(from int) bool { return from == seed }, 1500 * time.Millisecond},
+		"nothing enters": {func(from int) bool { return from == caller }, 1500 * time.Millisecond},
+	} {
+		for addr, addressing := range map[netip.Addr]func(*Config){addrOf(seed): behindRouter, to6(addrOf(seed)): dualStack} {
+			t.Run(fmt.Sprint(name, ", ", addr), func(t *testing.T) {
+				a := &air{rate: 50e6, delay: 30 * time.Millisecond}
+				a.drops = func(from, _ int, _ netip.Addr) bool { return c.drops(from) }
+				a.during(t, func(t *testing.T) {
+					far := a.add(addressing)
+					time.Sleep(time.Minute)
+					h := a.add(addressing)
+					h.SetKnown([]netip.Addr{addr})
+					time.Sleep(c.most)
+					for range 40 {
+						if p := h.Path(addr); !p.Open() || !far.Serve(h.all()[len(h.all())-1].Addr.Addr(), 0) {
+							t.Fatalf("path = %+v, want one that both ends open to links", p)
+						}
+						time.Sleep(time.Second)
+					}
+				})
+			})
+		}
+	}
 }
 
 // Three nodes share a LAN, and one is behind a radio. Only one of the three exchanges frames with it.
