@@ -15,12 +15,15 @@ const (
 	// A channel has stopped after silentFor and the airtime of silentLeaves without a piece.
 	silentFor    = 30 * time.Second
 	silentLeaves = 4
-	maxOffers    = 256
+	// maxQueued is how long a file waits there behind others. Its holder may have left.
+	maxQueued = 10 * time.Minute
+	maxOffers = 256
 )
 
 // An offer is the fastest channel on which a file was announced or sent lately.
 type offer struct {
 	rate  int64 // bytes per second
+	at    step.Time
 	until step.Time
 }
 
@@ -32,14 +35,14 @@ func muchFaster(a, b int64) bool { return a > 2*b }
 // HeardOnChannel records that the bundle or a piece of a file came on a channel with some rate.
 func (fs *Table) HeardOnChannel(root blob.Root, rate int64) {
 	now := fs.env.Now
-	heard := offer{rate, now.Add(silentFor + silentLeaves*blob.LeafSize*time.Second/time.Duration(max(rate, 1)))}
+	heard := offer{rate, now, now.Add(silentFor + silentLeaves*blob.LeafSize*time.Second/time.Duration(max(rate, 1)))}
 	maps.DeleteFunc(fs.offers, func(root blob.Root, o offer) bool {
 		st := fs.byRoot[root]
 		return o.until <= now || st != nil && st.have != nil && st.have.Full()
 	})
 	for other, o := range fs.offers { // a channel delivers one file after another
 		if !muchFaster(o.rate, rate) && !muchFaster(rate, o.rate) {
-			fs.offers[other] = offer{o.rate, heard.until}
+			fs.offers[other] = offer{o.rate, o.at, max(o.until, min(heard.until, o.at.Add(maxQueued)))}
 		}
 	}
 	if fs.offers == nil {

@@ -1,0 +1,43 @@
+package files
+
+import (
+	"testing"
+	"time"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/internal/componenttest"
+	"outrider/mesh/internal/step"
+)
+
+func TestASlowChannelWaitsForAFasterOneThatDelivers(t *testing.T) {
+	const slow, fast = 1200, 32_000
+	b := componenttest.New(t, step.Limits{})
+	fs := New(b.Env, b.Links, b.Index, b.Tags)
+	wanted, other := &file{desc: blob.Descriptor{Root: blob.Root{1}}}, blob.Root{2}
+	want := func(when string, rate int64, waits bool) {
+		t.Helper()
+		if got := fs.comesFaster(wanted, rate, b.Env.Now); got != waits {
+			t.Errorf("%s: a channel of %d B/s waits = %t, want %t", when, rate, got, waits)
+		}
+	}
+	deliver := func(rate int64, span time.Duration) {
+		for range span / time.Second {
+			b.Env.Now = b.Env.Now.Add(time.Second)
+			fs.HeardOnChannel(other, rate)
+		}
+	}
+
+	fs.HeardOnChannel(wanted.desc.Root, slow)
+	want("offered on the slow channel", slow, false)
+	fs.HeardOnChannel(wanted.desc.Root, fast)
+	want("offered on both", slow, true)
+	want("after a lower estimate of the fast one", fast*2/3, false)
+	deliver(slow, time.Minute)
+	want("the fast channel is silent", slow, false)
+
+	fs.HeardOnChannel(wanted.desc.Root, fast)
+	deliver(fast, maxQueued-time.Second)
+	want("behind another file on the fast channel", slow, true)
+	deliver(fast, 2*time.Second)
+	want("the fast channel brings only other files", slow, false)
+}
