@@ -219,8 +219,12 @@ func TestOnASlowRadioMembersTakeTurnsToSendTheFirstKey(t *testing.T) {
 	const all = "ABCDEFGHIJ"
 	inSquad(t, len(all), func(t *testing.T, q *squad) {
 		q.meetFor(time.Second)
-		for _, n := range q.nodes {
-			n.change(func() { n.channel = chat.Channel{RateBps: 9600, Nodes: len(all)} })
+		for i, n := range q.nodes {
+			if i%2 == 0 {
+				n.change(func() { n.channel = chat.Channel{RateBps: 9600, Nodes: len(all)} })
+			} else { // it is behind a bridge node
+				n.slowestHop.Store(9600)
+			}
 		}
 		round := func(by string, lat float64) (senders string) {
 			for _, name := range strings.Split(by, "") {

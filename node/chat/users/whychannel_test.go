@@ -2,6 +2,7 @@ package users
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -35,6 +36,29 @@ func TestWhyOnAFullChannel(t *testing.T) {
 		p.settle()
 		p.settle()
 		want("channel", "The node of the recipient has it")
+	})
+}
+
+func TestWhyNamesTheSlowestHop(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		text := p.da.text(p.bob, "x")
+		noise := make([]byte, 60_000)
+		rand.NewChaCha8([32]byte{}).Read(noise)
+		file := p.da.sendMap(chat.FileDraft{To: with(p.bob.id)}, noise)
+		facts := func(m chat.Message) string {
+			synctest.Wait()
+			return fmt.Sprint(must(p.da.session().Why(t.Context(), m.ID)).Facts)
+		}
+		if got := facts(file); strings.Contains(got, "slowest") {
+			t.Errorf("without a bridge: %s", got)
+		}
+		p.a.slowestHop.Store(9600)
+		if got := facts(text); !strings.Contains(got, "slowest hop") || !strings.Contains(got, "9.6 kb/s") || strings.Contains(got, "airtime there") {
+			t.Errorf("a text: %s", got)
+		}
+		if got := facts(file); !strings.Contains(got, "at least 50 s of airtime there") {
+			t.Errorf("a file: %s", got)
+		}
 	})
 }
 

@@ -183,6 +183,7 @@ type node struct {
 
 	packetRadio atomic.Bool
 	allOverIP   atomic.Bool
+	slowestHop  atomic.Uint64 // bit/s of a radio of this node, behind which all others are
 	homes       sync.Map         // the nodes of some users, which are in contact over IP
 	waits       chat.Explanation // what Explain starts from
 	unmarked    bool
@@ -265,6 +266,7 @@ func (n *node) up() *node {
 		Policies: rulesOf{n}, Archive: &n.archive, Groups: n.groups,
 		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
 		NodeOverIP: func(identity.NodeID) bool { return true },
+		SlowestHop: func([]identity.NodeID) (identity.NodeID, uint64) { return n.id, n.slowestHop.Load() },
 		Channel: func() (c chat.Channel) {
 			n.change(func() { c = n.channel })
 			return c
