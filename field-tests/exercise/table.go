@@ -36,6 +36,7 @@ var Table = []Row{
 	{"64k-chain", plan(vhf, 5, 1, true, false), 100, 60, false},
 	{"64k-thirty", plan(vhf, 30, 0, false, false), 100, 40, false},
 	{"9k6-plain", plan(narrowband, 8, 0, false, false), 100, 40, true},
+	{"9k6-tak", plan(narrowband, 6, 0, false, true), 100, 45, false},
 	{"9k6", plan(narrowband, 8, 0, true, false), 95, 90, false},
 	{"64k-collisions", plan(contended, 8, 0, true, false), 100, 50, false},
 	{"64k-hidden-tak", plan(contended, 8, 4, true, true), 100, 90, true},
