@@ -109,6 +109,9 @@ func (p *paths) addRemembered(ip netip.Addr, rate uint64, now time.Time) {
 	}
 }
 
+// awaitAnswers keeps links to hosts without a verdict waiting until a first request can be answered.
+func (p *paths) awaitAnswers(now time.Time) { p.hold = later(p.hold, now.Add(answerHold)) }
+
 // resume follows radio silence, during which nothing could be asked.
 func (p *paths) resume(now time.Time) {
 	p.hold = later(p.hold, now.Add(silenceHold))

@@ -262,7 +262,7 @@ func (r *Radios) SetKnown(addrs []netip.Addr) {
 	first := r.shared.known.Swap(&addrs) == nil
 	r.each(func(s *station) {
 		if first && s.routed() {
-			s.paths.hold = later(s.paths.hold, time.Now().Add(answerHold))
+			s.paths.awaitAnswers(time.Now())
 		}
 		s.addKnown()
 		if first && s.met.IsZero() && s.survey.searches > 0 {

@@ -86,7 +86,7 @@ func (s *station) lookAround() {
 func (s *station) stepRouted(now time.Time) time.Time {
 	p := s.paths
 	if p.around.busy && p.usual() == unmeasured {
-		p.hold = later(p.hold, now.Add(answerHold))
+		p.awaitAnswers(now)
 	}
 	p.evaluate(now)
 	s.reviewPaths(now)

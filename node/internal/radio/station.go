@@ -107,6 +107,9 @@ func (s *station) run(ctx context.Context) {
 	})
 	if s.routed() {
 		reader.Go(func() { s.fanout.run(ctx) })
+		s.mu.Lock()
+		s.paths.awaitAnswers(time.Now()) // a small board takes seconds from Open to here
+		s.mu.Unlock()
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
