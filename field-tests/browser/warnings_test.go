@@ -42,12 +42,13 @@ func TestStatusShowsRadioChannels(t *testing.T) {
 		s.SetRadios(wire.Channel{Interface: "hf", Mode: "sparse", RateBps: 9600}, wire.Channel{
 			Interface: "vhf", Mode: "broadcast", RateBps: 64_000, LoadPercent: 90, LoadByKind: map[string]int{"files": 20, "messages": 70},
 			Backlog: 40, BacklogBytes: 9000, BacklogAgeS: 180, Overloaded: true, Unmeasured: true,
-		}, wire.Channel{Interface: "uhf", Mode: "measuring", Jammed: true})
+		}, wire.Channel{Interface: "uhf", Mode: "measuring", Jammed: true},
+			wire.Channel{Interface: "eth0/routed", Device: "eth0", Mode: "links", Saturated: []string{"192.0.2.7"}})
 	})
 	st.must(st.Go("#/status"))
 	st.must(st.Wait("the channels", `document.querySelector('.status-body')?.textContent.includes('vhf')`))
 	got := eval[string](st, `document.querySelector('.status-body').textContent`)
-	for _, want := range []string{"9.6 kb/s", "reaches no other node", "64 kb/s", "Messages 70%, Files 20%", "Longest wait", "overloaded", "cannot be measured", "jammed"} {
+	for _, want := range []string{"9.6 kb/s", "reaches no other node", "64 kb/s", "Messages 70%, Files 20%", "Longest wait", "overloaded", "cannot be measured", "jammed", "is saturated", "192.0.2.7"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %q", want, got)
 		}

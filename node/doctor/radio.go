@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,12 +41,19 @@ func checkRadio(_ context.Context, e Env) (out []Finding) {
 		linked -= p.Neighbours
 	}
 	for _, c := range r.Channels {
+		if slices.ContainsFunc(r.Silence.Silences, func(s wire.Silence) bool { return s.Covers(cmp.Or(c.Device, c.Interface)) }) {
+			continue
+		}
+		if len(c.Saturated) > 0 {
+			out = append(out, found("path-saturated", "interface", c.Interface, "addresses", join(c.Saturated)))
+		}
 		switch {
-		case slices.ContainsFunc(r.Silence.Silences, func(s wire.Silence) bool { return s.Covers(c.Interface) }):
 		case c.Jammed: // it explains overload and loss too
 			out = append(out, found("channel-jammed", "interface", c.Interface))
 		case c.Mode != "sparse":
 			out = append(out, checkChannel(c, r.InCall)...)
+		case c.Device != "": // it is sparse only while other nodes answer
+			out = append(out, found("routed-frames-lost", "interface", c.Interface))
 		case len(c.Blocked) > 0:
 			out = append(out, checkBlocked(c)...)
 		case linked > 0 || len(r.FailingDials) > 0: // otherwise the node is just alone

@@ -20,6 +20,10 @@ func TestRadioFindings(t *testing.T) {
 	mute := wire.BlockedPath{Address: "192.0.2.8", Method: "multicast", Direction: "from"}
 	noSubnet := wire.BlockedPath{Address: "192.0.2.9", Method: "subnet", Direction: "both"}
 	cutOff := []wire.BlockedPath{{Address: "192.0.2.7", Method: "both"}}
+	routed := func(mode string, saturated ...string) []wire.Channel {
+		return []wire.Channel{{Interface: "eth0/routed", Device: "eth0", Mode: mode, Saturated: saturated}}
+	}
+	silence := wire.Silences{Silences: []wire.Silence{{Links: []string{"eth0"}}}}
 	for name, c := range map[string]struct {
 		radio     Radio
 		id, words string
@@ -30,12 +34,16 @@ func TestRadioFindings(t *testing.T) {
 		"held back by a call":     {radio: Radio{Channels: stalled, InCall: true}},
 		"multicast is enough":     {radio: Radio{Channels: on(wire.Channel{Blocked: []wire.BlockedPath{noSubnet}})}},
 		"slow, and nobody talks":  {radio: Radio{Channels: on(wire.Channel{UnfitForSpeech: true})}},
+		"silent behind a router":  {radio: Radio{Channels: routed("sparse", "192.0.2.7"), Silence: silence}},
 		"rare stalls":             {radio: Radio{Stalls: 4}},
 
 		"full":             {Radio{Channels: full}, "channel-full", "3m0s old. Airtime: overhead 45 %, positions 40 %, files 5 %. Share positions less often"},
 		"jammed":           {Radio{Channels: on(wire.Channel{Jammed: true, Overloaded: true})}, "channel-jammed", "on vhf is jammed"},
 		"unmeasured":       {Radio{Channels: on(wire.Channel{Unmeasured: true})}, "channel-unmeasured", "heard on vhf"},
 		"unfit for speech": {Radio{Channels: on(wire.Channel{UnfitForSpeech: true, TalkOpen: true})}, "channel-unfit-for-speech", "vhf (64 kb/s) is unfit for speech"},
+		"saturated radio":  {Radio{Channels: routed("broadcast", "192.0.2.7")}, "path-saturated", "eth0/routed is saturated"},
+		"saturated link":   {Radio{Channels: routed("links", "192.0.2.7")}, "path-saturated", "on the way to 192.0.2.7"},
+		"no routed frames": {Radio{Channels: routed("sparse"), Contacts: 2}, "routed-frames-lost", "answer probes on eth0/routed"},
 		"lossy":            {Radio{Channels: on(wire.Channel{LossPercent: 40})}, "channel-loss", "vhf loses 40 %"},
 		"no broadcast":     {Radio{Channels: sparse, Contacts: 2}, "broadcast-blocked", "hf (9.6 kb/s)"},
 		"earlier release":  {Radio{Channels: on(wire.Channel{Unicast: []string{"192.0.2.7"}})}, "channel-unicast-nodes", "192.0.2.7"},

@@ -11,7 +11,7 @@ import (
 // A Channel is what a node has measured of a shared radio channel.
 type Channel struct {
 	Interface    string `json:"interface"`
-	Mode         string `json:"mode"` // broadcast, sparse, or measuring while it is jammed
+	Mode         string `json:"mode"` // broadcast, sparse, measuring while it is jammed, or links while a path is saturated
 	RateBps      uint64 `json:"rate_bps"`
 	Neighbours   int    `json:"neighbours"` // by broadcast
 	LoadPercent  int    `json:"load_percent"`
@@ -38,6 +38,11 @@ type Channel struct {
 
 	UnfitForSpeech bool `json:"unfit_for_speech,omitempty"` // it cannot carry live push-to-talk to its neighbours
 	TalkOpen       bool `json:"talk_open,omitempty"`        // a push-to-talk channel is open at or behind a node on it
+
+	// Device is set only for a routed channel, on which each frame is copied to each neighbour.
+	// It names the network interface.
+	Device    string   `json:"device,omitempty"`
+	Saturated []string `json:"saturated,omitempty"` // addresses to which the routers' queues stay full
 }
 
 // A BlockedPath is a kind of broadcast that does not pass between this node and another one

@@ -30,7 +30,7 @@ func overloaded(c mesh.ChannelStatus) bool {
 // channelViews joins the probes' verdicts with the broadcast link's measurements.
 func channelViews(interfaces []reach.Interface, served []mesh.ChannelStatus) (out []wire.Channel) {
 	for _, in := range interfaces {
-		if in.Mode != radio.Broadcast.String() && in.Mode != radio.Sparse.String() && !in.Jammed {
+		if in.Mode != radio.Broadcast.String() && in.Mode != radio.Sparse.String() && !in.Jammed && len(in.Saturated) == 0 {
 			continue
 		}
 		c := mesh.ChannelStatus{RateBps: in.RateBps}
@@ -51,6 +51,12 @@ func channelViews(interfaces []reach.Interface, served []mesh.ChannelStatus) (ou
 		}
 		for _, addr := range in.Unicast {
 			v.Unicast = append(v.Unicast, addr.String())
+		}
+		if in.Routed {
+			v.Device = in.Device
+		}
+		for _, addr := range in.Saturated {
+			v.Saturated = append(v.Saturated, addr.String())
 		}
 		for _, b := range in.Blocks {
 			v.Blocked = append(v.Blocked, wire.BlockedPath{

@@ -78,6 +78,23 @@ func TestJammedAndUnmeasuredChannelsAreNamed(t *testing.T) {
 	}
 }
 
+func TestSaturatedPathsAreNamedInAnyMode(t *testing.T) {
+	far := []netip.Addr{netip.MustParseAddr("192.0.2.7")}
+	got := channelViews([]reach.Interface{
+		{Name: "eth0", Device: "eth0", Mode: "broadcast"},
+		{Name: "eth0/routed", Device: "eth0", Routed: true, Mode: "broadcast", Saturated: far},
+		{Name: "eth1/routed", Device: "eth1", Routed: true, Mode: "links", Saturated: far},
+		{Name: "eth2/routed", Device: "eth2", Routed: true, Mode: "links"},
+	}, nil)
+	var states []string
+	for _, c := range got {
+		states = append(states, fmt.Sprint(c.Interface, " on ", c.Device, c.Saturated))
+	}
+	if want := []string{"eth0 on []", "eth0/routed on eth0[192.0.2.7]", "eth1/routed on eth1[192.0.2.7]"}; !slices.Equal(states, want) {
+		t.Errorf("got %q, want %q", states, want)
+	}
+}
+
 func TestAChannelThatIsUnfitForSpeechIsNamed(t *testing.T) {
 	one := make([]identity.NodeID, 1)
 	for _, c := range []struct {

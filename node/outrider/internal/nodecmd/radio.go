@@ -33,13 +33,27 @@ func failingDials(s wire.Status) (names []string) {
 
 // radioLines describes a channel for status.
 func radioLines(c wire.Channel) []string {
+	lines := channelLines(c)
+	if len(c.Saturated) > 0 {
+		lines = append(lines, "saturated path to "+cli.Clean(strings.Join(c.Saturated, ", "))+" (see outrider doctor)")
+	}
+	return lines
+}
+
+func channelLines(c wire.Channel) []string {
+	method := "broadcast"
+	if c.Device != "" {
+		method = "routed unicast"
+	}
 	head := cli.Clean(c.Interface) + ": " + c.RateText()
 	if c.KeyingMS > 0 {
 		head += fmt.Sprintf(", keying %d ms", c.KeyingMS)
 	}
 	switch c.Mode {
+	case "links":
+		return []string{cli.Clean(c.Interface) + ": using links"}
 	case "sparse":
-		return []string{head + ", broadcast reaches nobody; using links"}
+		return []string{head + ", " + method + " reaches nobody; using links"}
 	case "measuring":
 		return []string{cli.Clean(c.Interface) + ": jammed; waiting for the queues to drain (see outrider doctor)"}
 	}
@@ -51,7 +65,7 @@ func radioLines(c wire.Channel) []string {
 		backlog += "; overloaded (see outrider doctor)"
 	}
 	lines := []string{
-		fmt.Sprintf("%s, broadcast to %s, load %d %%, loss %d %%", head, cli.Plural(c.Neighbours, "node", "nodes"), c.LoadPercent, c.LossPercent),
+		fmt.Sprintf("%s, %s to %s, load %d %%, loss %d %%", head, method, cli.Plural(c.Neighbours, "node", "nodes"), c.LoadPercent, c.LossPercent),
 		"airtime: " + cli.Clean(c.LoadText()),
 		"backlog: " + backlog,
 	}

@@ -38,6 +38,9 @@ func TestStatusNamesTheStateOfAChannel(t *testing.T) {
 		"jammed: the radios' queues":     {Mode: "broadcast", Jammed: true},
 		"unfit for speech: push-to-talk": {Mode: "broadcast", UnfitForSpeech: true},
 		"unmeasured: the rate":           {Mode: "broadcast", Unmeasured: true},
+		"routed unicast to 5 nodes":      {Mode: "broadcast", Device: "eth0", Neighbours: 5},
+		"saturated path to 192.0.2.7 (":  {Mode: "broadcast", Device: "eth0", Saturated: []string{"192.0.2.7"}},
+		"using links\nsaturated path to": {Mode: "links", Device: "eth0", Saturated: []string{"192.0.2.7"}},
 		"vhf: 6.5 kb/s, keying 300 ms":   {Mode: "broadcast", RateBps: 6500, KeyingMS: 300},
 	} {
 		c.Interface = "vhf"

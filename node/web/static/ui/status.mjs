@@ -102,11 +102,13 @@ function channel(c) {
   const notice = (words) => h('p', { class: 'reason' }, icon('warn'), h('span', words));
   const rate = [t('status.rate'), number(c.rate_bps / 1000, { style: 'unit', unit: 'kilobit-per-second', maximumFractionDigits: 1 })];
   if (c.mode === 'measuring') return card(title, notice(t('status.jammed')));
-  if (c.mode === 'sparse') return card(title, notice(t('status.sparse')), facts([rate]));
+  const saturated = c.saturated?.length ? notice(t('status.saturated', { addresses: text.label(c.saturated.join(', '), 200) })) : null;
+  if (c.mode === 'links') return card(title, saturated);
+  if (c.mode === 'sparse') return card(title, saturated, notice(t('status.sparse')), facts([rate]));
   const kinds = Object.entries(c.load_by_kind).filter(([, n]) => n > 0).sort((a, b) => b[1] - a[1]);
   const share = ([kind, n]) => [t(`status.kind.${kind}`), percentText(n)].join(' ');
   const notices = [c.jammed && t('status.jammed'), c.overloaded && t('status.overloaded'), c.unmeasured && t('status.unmeasured'), c.unfit_for_speech && t('status.unfit_for_speech')];
-  return card(title, ...notices.filter(Boolean).map(notice), facts([
+  return card(title, saturated, ...notices.filter(Boolean).map(notice), facts([
     rate,
     [t('status.contacts'), number(c.neighbours)],
     [t('status.load'), percentText(c.load_percent)],

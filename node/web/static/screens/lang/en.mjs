@@ -234,6 +234,7 @@ export default {
   'status.jammed': 'The channel is jammed: even urgent messages are delayed.',
   'status.unfit_for_speech': 'This link is unfit for speech. Push-to-talk goes as voice notes.',
   'status.unmeasured': 'The rate cannot be measured. This link is used as a slow radio.',
+  'status.saturated': 'The path to {addresses} is saturated: messages are delayed. Pause large files and stop other traffic on it.',
   'status.sparse': 'Broadcast reaches no other node.',
   'status.failing_dials': 'Heard, but no link',
   'status.kind.urgent': 'Urgent traffic',
