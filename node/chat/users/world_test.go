@@ -183,7 +183,7 @@ type node struct {
 
 	packetRadio atomic.Bool
 	allOverIP   atomic.Bool
-	slowestHop  atomic.Uint64 // bit/s of a radio of this node, behind which all others are
+	slowestHop  atomic.Uint64    // bit/s of a radio of this node, behind which all others are
 	homes       sync.Map         // the nodes of some users, which are in contact over IP
 	waits       chat.Explanation // what Explain starts from
 	unmarked    bool
