@@ -56,7 +56,7 @@ func TestWhyNamesTheSlowestHop(t *testing.T) {
 		if got := facts(text); !strings.Contains(got, "slowest hop") || !strings.Contains(got, "9.6 kb/s") || strings.Contains(got, "airtime there") {
 			t.Errorf("a text: %s", got)
 		}
-		if got := facts(file); !strings.Contains(got, "at least 50 s of airtime there") {
+		if got := facts(file); !strings.Contains(got, "at least 51 s of airtime there") {
 			t.Errorf("a file: %s", got)
 		}
 	})
