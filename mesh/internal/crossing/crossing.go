@@ -16,7 +16,7 @@ import (
 
 // Shares of a channel, per mille. Each is divided among its nodes, since any may be a bridge.
 const (
-	messageShare  = 40  // for spare messages
+	messageShare  = 30  // for spare messages
 	receiptShare  = 6   // for spare receipts
 	positionShare = 250 // for positions
 )

@@ -133,8 +133,8 @@ func TestSpareCopiesWaitAndKeepToTheirShare(t *testing.T) {
 		m.write(broadcast.Mail, 0, true)
 		m.pass(t, time.Second)
 	}
-	if percent := 100 * m.spareAirtime.Seconds() / time.Hour.Seconds(); !m.set[first] || percent < .95 || percent > 1.05 {
-		t.Errorf("spare copies take %.2f %%, want a quarter of 4", percent)
+	if percent := 100 * m.spareAirtime.Seconds() / time.Hour.Seconds(); !m.set[first] || percent < .71 || percent > .79 {
+		t.Errorf("spare copies take %.2f %%, want a quarter of 3", percent)
 	}
 	before := m.spareAirtime
 	m.channel.Load = spareLoad
