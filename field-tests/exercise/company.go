@@ -87,6 +87,20 @@ func (r CompanyResult) Check() error {
 	return nil
 }
 
+// CheckDelays fails if FLASH, speech or positions are later than a company can work with.
+func (r CompanyResult) CheckDelays() (err error) {
+	limit := func(what string, d Delays, most time.Duration) {
+		if got := d.Percentile(95); got > most {
+			err = errors.Join(err, fmt.Errorf("%s: p95 %v, want at most %v", what, got, most))
+		}
+	}
+	limit("FLASH", r.Flash, 10*time.Second)
+	limit("speech", r.Speech, 2*time.Second)
+	limit("position age in a team", r.TeamAge, 40*time.Second)
+	limit("position age between teams", r.FarAge, 150*time.Second)
+	return err
+}
+
 // A companyRun adds teams and nets to a run.
 type companyRun struct {
 	*run

@@ -146,8 +146,8 @@ func TestCompany(t *testing.T) {
 			if air := result.TeamAir[len(c.Nets)-1]; air > c.teamAir {
 				t.Errorf("the teams take %.1f %% of the slow net, want at most %.0f", air, c.teamAir)
 			}
-			if result.TeamAge.Percentile(95) > 40*time.Second || result.FarAge.Percentile(95) > 150*time.Second {
-				t.Error("positions are too old")
+			if err := result.CheckDelays(); err != nil {
+				t.Error(err)
 			}
 		case only == "all" || only == "" && !c.long:
 			t.Run(name, func(t *testing.T) { inOwnProcess(t, "TestCompany", "COMPANY="+name) })
