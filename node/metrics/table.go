@@ -39,7 +39,7 @@ var Table = []Metric{
 	{"outrider_channel_backlog_oldest_seconds", Gauge, []string{"interface"}, "How long the oldest item of the backlog has waited, in seconds."},
 	{"outrider_channel_message_oldest_seconds", Gauge, []string{"interface"}, "How long the oldest short message of the backlog has waited, in seconds."},
 	{"outrider_channel_rejected_frames_total", Counter, []string{"interface"}, "Frames that were malformed, forged, replayed or over a rate limit."},
-	{"outrider_channel_airtime_seconds_total", Counter, []string{"interface", "kind"}, "Airtime of frames sent or heard, in seconds, by kind: urgent, messages, positions, keys, receipts, files, overhead."},
+	{"outrider_channel_airtime_seconds_total", Counter, []string{"interface", "kind"}, "Airtime of frames sent or heard, in seconds, by kind: urgent, messages, positions, keys, receipts, files, speech, calls, overhead."},
 	{"outrider_radio_running", Gauge, []string{"radio"}, "1 if a packet radio's device answers. A node without one reports zeros for the radio none."},
 	{"outrider_radio_contacts", Gauge, []string{"radio"}, "Nodes in contact by packet radio."},
 	{"outrider_radio_airtime_seconds", Gauge, []string{"radio"}, "Time transmitted in the last hour, in seconds."},
