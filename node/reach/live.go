@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -23,14 +24,32 @@ const liveRate = 12_000
 // dialTurn is the time that one node gets to link a channel to a node of an earlier release.
 const dialTurn = 10 * time.Second
 
+// dialHoldOff precedes the first turn. Nodes that join a topic together learn of each other in
+// this time. Otherwise each would take the first turn, and speech would go once to each.
+const dialHoldOff = 3 * time.Second
+
 func liveOnly(i cla.Info) bool { return i.Features&p2p.FeatureLiveOnly != 0 }
+
+// liveRadios is the part of radio.Radios that liveLinks uses.
+type liveRadios interface {
+	Routes(topic uint32) []radio.Route
+	SetTopics(own []uint32)
+	Addr(node radio.ShortID) netip.AddrPort
+	Path(ip netip.Addr) radio.Path
+}
+
+// liveLayers is the part of Layers that liveLinks uses.
+type liveLayers interface {
+	Connected(peer identity.NodeID) bool
+	Dial(ctx context.Context, peer identity.NodeID, addrs []string) (cla.Class, error)
+}
 
 // liveLinks makes the links that calls and cameras need between the neighbours of a broadcast
 // channel, and push-to-talk with earlier releases. They carry no mail and close when idle.
 type liveLinks struct {
 	self    radio.ShortID
-	radios  *radio.Radios
-	layers  Layers
+	radios  liveRadios
+	layers  liveLayers
 	demands func(onDemand func(cla.Info) bool) []cascade.Demand
 	changed chan struct{} // 1 deep
 	dials   sync.WaitGroup
@@ -107,7 +126,8 @@ func (l *liveLinks) needed(now time.Time) (next []radio.ShortID) {
 
 // turn is how long this node leaves it to others to dial a shared topic's anchor. Subscribers go
 // first, by their IDs.
-func (l *liveLinks) turn(d cascade.Demand) (wait time.Duration) {
+func (l *liveLinks) turn(d cascade.Demand) time.Duration {
+	wait := dialHoldOff
 	for _, node := range d.Nodes {
 		if !d.Local || node < uint64(l.self) {
 			wait += dialTurn
