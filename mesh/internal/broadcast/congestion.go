@@ -33,6 +33,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	m, t := &e.meter, e.timing()
 	lost := int(h.seq - n.seq - 1)
 	paired := h.flags&flagPaired != 0 && lost == 0
+	overflowed := lost >= 3 // a radio with a short queue drops frames, instead of delaying them much
 	if n.lastSize == 0 || lost > 4 {
 		lost = 0 // it was out of range
 	}
@@ -66,20 +67,26 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		return
 	}
 	m.received(lost, max(wait, 0))
+	e.talk.waited(now, wait/2) // on a channel that is so full, an echo may never come
 
 	r := record{kind: kindEcho, to: n.name, seq: h.seq}
+	speaking := now < n.stream.spoke+staleAfter
+	late := speaking && (wait >= lateInRadio || overflowed && wait >= lateInRadio/2)
 	if behindOwn && wait > 3*min(t.frame, t.frame*time.Duration(m.rate)/time.Duration(n.rate))+150*time.Millisecond {
 		r.size = int(min(wait.Milliseconds(), 1<<16-1))
+	}
+	if late {
+		r.size = max(r.size, int(lateInRadio.Milliseconds()))
 	}
 	if m.sure(now) && m.differs(n.rate, 25) || paired && m.differs(n.rate, 100) && !m.differs(m.samples[0], 25) {
 		r.rate = packRate(m.rate)
 	}
 	i := slices.IndexFunc(e.echoes, func(x echo) bool { return x.to == n.name })
-	sending := h.busy != 0 || paired || now < n.stream.spoke+lateAfter
+	sending := h.busy != 0 || paired || speaking
 	switch needed := sending && (r.size > 0 || r.rate > 0) || h.flags&flagEchoWanted != 0; {
 	case needed && i >= 0:
 		e.echoes[i].record = r
-	case needed && now >= n.echoed:
+	case needed && (late || now >= n.echoed):
 		e.echoes = append(e.echoes, echo{r, now + e.within(t.window)})
 	case i >= 0:
 		e.echoes = slices.Delete(e.echoes, i, i+1)
@@ -97,6 +104,15 @@ func (e *Engine) echoed(now Time, to Name) {
 	}
 }
 
+// fillEchoes adds the echoes that wait.
+func (e *Engine) fillEchoes(now Time, b *builder) {
+	for _, x := range slices.Clone(e.echoes) {
+		if b.add(x.record) {
+			e.echoed(now, x.to)
+		}
+	}
+}
+
 // onEcho believes one neighbour only so often and so far: it could be lying.
 func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	if r.to != e.cfg.Self {
@@ -108,6 +124,7 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 		return
 	}
 	flight := e.pacer.echoed(e.seq, after)
+	e.talk.waited(now, time.Duration(r.size)*time.Millisecond)
 	if r.rate == 0 && r.size == 0 || !n.echoes.Allow(now, 10*time.Second, 3) {
 		return
 	}
@@ -117,7 +134,6 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	if r.size > 0 {
 		drain := min(e.meter.air(max(flight-2*e.frameSize(), 0)), 30*time.Second) // some has gone since
 		n.echoes.Charge(now, 3*drain)
-		e.talk.waited(now, time.Duration(r.size)*time.Millisecond)
 		e.pacer.congested(now, drain, e.timing().rtt)
 	}
 }

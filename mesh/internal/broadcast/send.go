@@ -215,11 +215,7 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 }
 
 func (e *Engine) fillFeedback(now Time, b *builder) {
-	for _, x := range slices.Clone(e.echoes) {
-		if b.add(x.record) {
-			e.echoed(now, x.to)
-		}
-	}
+	e.fillEchoes(now, b)
 	last := Mail
 	if now >= e.restrained() {
 		last = Kept

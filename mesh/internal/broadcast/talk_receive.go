@@ -226,17 +226,25 @@ func (e *Engine) requestCost() time.Duration {
 	return e.meter.air(2*headerSize) * time.Duration(len(e.near.all)) * 100 / requestShare
 }
 
+// requestsDue is when a request needs a frame. Echoes for a speaker count as requests, because the
+// pacing would delay them just when the channel is full.
 func (e *Engine) requestsDue() Time {
 	at := never
 	for _, n := range e.near.all {
 		at = min(at, n.stream.askAt, n.stream.stateAskAt)
 	}
+	for _, x := range e.echoes {
+		if n := e.near.get(x.to); n != nil && x.due < n.stream.spoke+staleAfter {
+			at = min(at, x.due)
+		}
+	}
 	return max(at, e.talk.requests.Ready(6*e.requestCost()))
 }
 
-// fillRequests asks for missing pieces and states.
+// fillRequests adds the echoes, and asks for missing pieces and states.
 func (e *Engine) fillRequests(now Time, b *builder) {
 	before := len(b.buf)
+	e.fillEchoes(now, b)
 	for _, n := range e.near.all {
 		s := &n.stream
 		if min(s.askAt, s.stateAskAt) > now {

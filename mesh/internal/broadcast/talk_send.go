@@ -21,11 +21,12 @@ const (
 	maxKeptPieces   = 128
 	maxDirect       = 128
 
-	lateAfter  = 2 * time.Second  // speech that has waited so long is not live
-	lateFor    = 3 * time.Second  // after that, no new speech is taken
-	staleAfter = 10 * time.Second // other messages are dropped
-	keptFor    = 6 * time.Second  // a piece can be repaired
-	gatherFor  = 20 * time.Millisecond
+	lateAfter   = 2 * time.Second   // speech that has waited so long is not live
+	lateInRadio = lateAfter * 3 / 4 // a wait in the radio that stops the speaker
+	lateFor     = 3 * time.Second   // after that, no new speech is taken
+	staleAfter  = 10 * time.Second  // other messages are dropped
+	keptFor     = 6 * time.Second   // a piece can be repaired
+	gatherFor   = 20 * time.Millisecond
 
 	directTries = 4
 	headBytes   = 8 // a HEAD record
@@ -113,10 +114,11 @@ func (t *talker) expire(now Time) {
 	t.direct = slices.DeleteFunc(t.direct, func(d *direct) bool { return d.tries == directTries || now > d.since+staleAfter })
 }
 
-// waited takes a neighbour's report of how long a frame was in this node's radio.
+// waited takes an estimate of how long a frame is in this node's radio. Late speech is not
+// repaired, since that would keep the radio full.
 func (t *talker) waited(now Time, d time.Duration) {
-	if d >= lateAfter*3/4 && now < t.spoke+lateAfter {
-		t.late = now + lateFor
+	if d >= lateInRadio && now < t.spoke+lateAfter {
+		t.late, t.kept = now+lateFor, nil
 	}
 }
 
@@ -272,9 +274,9 @@ func (t *talker) sent(now Time, p *piece, plan speechPlan) {
 func (e *Engine) fillDirect(now Time, b *builder) {
 	for _, d := range e.talk.direct {
 		if (d.tries == 0 || d.due <= now) && b.add(record{kind: kindDirect, to: d.To, seq: d.seq, data: d.Data}) {
-			t := e.timingWithin(time.Second)
+			window := e.timingWithin(time.Second).window // for which the addressee collects acknowledgements
+			d.due = now + window + e.within(window) + e.requestTimeout()<<d.tries
 			d.tries++
-			d.due = now + t.rtt + t.window + e.within(t.window)
 		}
 	}
 }
