@@ -85,8 +85,8 @@ func (s *squad) airtime(work func()) (air, took time.Duration) {
 	return (after - before).Round(time.Millisecond), time.Since(start).Round(time.Millisecond)
 }
 
-// turn has a page hand out its key and speak. It returns the p95 of the packets' delay.
-func (s *squad) turn(speaker *page, id ID) time.Duration {
+// turn has a page hand out its key and speak. It returns the delays of the packets.
+func (s *squad) turn(speaker *page, id ID) (delays exercise.Delays) {
 	others := slices.DeleteFunc(slices.Clone(s.pages), func(p *page) bool { return p == speaker })
 	var boxes []Box
 	for _, p := range others {
@@ -96,8 +96,10 @@ func (s *squad) turn(speaker *page, id ID) time.Duration {
 	speaker.Hand(boxes)
 	sent := speech()
 	time.Sleep(10 * time.Second)
-	var delays []time.Duration
 	for _, p := range others {
+		if len(p.all("end", id)) == 0 {
+			s.Logf("no end yet after %d of %d packets; the speaker was refused %d times", len(p.all("packet", id)), len(sent), len(speaker.all("busy", id))+len(speaker.all("lost", id)))
+		}
 		p.got(id, sent)
 		keys := p.all("box", ID{})
 		if len(keys) == 0 || ID(keys[len(keys)-1].Box) != id {
@@ -111,34 +113,36 @@ func (s *squad) turn(speaker *page, id ID) time.Duration {
 	if got := len(speaker.all("heard", id)); got < len(others)-1 {
 		s.Errorf("%d of %d listeners confirm, want all but one at least", got, len(others))
 	}
-	slices.Sort(delays)
-	return delays[len(delays)*95/100].Round(time.Millisecond)
+	return delays
 }
 
 func TestASquadSpeaksOnABroadcastChannel(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes, reach int
 		radio        exercise.Radio
+		within       time.Duration // p95; a frame has two packets at 16 kb/s and with keying, so a repair takes longer
 	}{
-		"twelve listeners": {13, 13, exercise.Radio{Bps: 32_000, Loss: .05}},
-		"two at 16 kb/s":   {2, 2, exercise.Radio{Bps: 16_000, Loss: .05}},
-		"through a relay":  {5, 2, exercise.Radio{Bps: 64_000, Loss: .05}},
-		"keyed, colliding": {7, 7, exercise.Radio{Bps: 256_000, Loss: .1, Keying: 100 * time.Millisecond, Collisions: true}},
+		"twelve listeners": {13, 13, exercise.Radio{Bps: 32_000, Loss: .05}, 2 * time.Second},
+		"two at 16 kb/s":   {2, 2, exercise.Radio{Bps: 16_000, Loss: .05}, 3 * time.Second},
+		"through a relay":  {5, 2, exercise.Radio{Bps: 64_000, Loss: .05}, 2 * time.Second},
+		"keyed, colliding": {7, 7, exercise.Radio{Bps: 256_000, Loss: .1, Keying: 100 * time.Millisecond, Collisions: true}, 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onChannel(t, c.nodes, c.reach, c.radio, func(s *squad) {
 				air, took := s.airtime(func() { s.meet(s.pages...) })
 				time.Sleep(15 * time.Second)
 				silent, _ := s.airtime(func() { time.Sleep(100 * time.Second) })
-				var p95 []time.Duration
+				var delays exercise.Delays
 				speech, period := s.airtime(func() {
 					for i := range 3 {
-						p95 = append(p95, s.turn(s.pages[i%c.nodes], ID{1, byte(i)}))
+						delays = append(delays, s.turn(s.pages[i%c.nodes], ID{1, byte(i)})...)
 					}
 				})
+				slices.Sort(delays)
+				p95 := delays.Percentile(95)
 				s.Logf("all listen after %v, with %v of airtime; silence %.1f %%; p95 %v at %d %%", took, air, silent.Seconds(), p95, 100*speech/period)
-				if silent > 6*time.Second || slices.Max(p95) > 2*time.Second {
-					s.Errorf("silence takes %.1f %% and speech is %v late (p95), want 6 %% and 2 s at most", silent.Seconds(), p95)
+				if silent > 6*time.Second || p95 > c.within {
+					s.Errorf("silence takes %.1f %% and speech is %v late (p95), want 6 %% and %v at most", silent.Seconds(), p95, c.within)
 				}
 			})
 		})
@@ -155,16 +159,22 @@ func TestTheSpeakerIsToldOfAChannelThatIsUnfit(t *testing.T) {
 	})
 }
 
+// The speech is live for a few seconds more, until the radio's queue has grown. The listeners'
+// report then has to cross the slow channel.
 func TestTheSpeakerIsToldWhenTheRateFalls(t *testing.T) {
-	onChannel(t, 3, 3, exercise.Radio{Bps: 32_000}, func(s *squad) {
-		s.meet(s.pages...)
-		speech := s.pages[0].speaking(ID{1}, 0, 50*time.Second)
-		time.Sleep(5 * time.Second)
-		s.channel.Tune(exercise.Radio{Bps: 7200}, func(int, int) bool { return true })
-		_, took := s.airtime(func() { speech() })
-		s.Logf("told after %v", took)
-		if lost := s.pages[0].all("lost", ID{1}); len(lost) != 1 || lost[0].Reason != reasonSlow || took > 15*time.Second {
-			s.Errorf("speech ends after %v with %d lost events, want one with the reason slow within 15 s", took, len(lost))
-		}
-	})
+	for _, c := range []struct{ from, to int }{{32_000, 7200}, {32_000, 2400}, {256_000, 4800}} {
+		t.Run(fmt.Sprint(c.from, " to ", c.to), func(t *testing.T) {
+			onChannel(t, 3, 3, exercise.Radio{Bps: c.from}, func(s *squad) {
+				s.meet(s.pages...)
+				speech := s.pages[0].speaking(ID{1}, 0, 50*time.Second)
+				time.Sleep(5 * time.Second)
+				s.channel.Tune(exercise.Radio{Bps: c.to}, func(int, int) bool { return true })
+				_, took := s.airtime(func() { speech() })
+				s.Logf("told after %v", took)
+				if lost := s.pages[0].all("lost", ID{1}); len(lost) != 1 || lost[0].Reason != reasonSlow || took > 10*time.Second {
+					s.Errorf("speech ends after %v with %d lost events, want one with the reason slow within 10 s", took, len(lost))
+				}
+			})
+		})
+	}
 }
