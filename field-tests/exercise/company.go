@@ -87,18 +87,14 @@ func (r CompanyResult) Check() error {
 	return nil
 }
 
-// CheckDelays fails if FLASH, speech or positions are later than a company can work with.
-func (r CompanyResult) CheckDelays() (err error) {
-	limit := func(what string, d Delays, most time.Duration) {
-		if got := d.Percentile(95); got > most {
-			err = errors.Join(err, fmt.Errorf("%s: p95 %v, want at most %v", what, got, most))
-		}
-	}
-	limit("FLASH", r.Flash, 10*time.Second)
-	limit("speech", r.Speech, 2*time.Second)
-	limit("position age in a team", r.TeamAge, 40*time.Second)
-	limit("position age between teams", r.FarAge, 150*time.Second)
-	return err
+// CheckPositions fails if positions are too old.
+func (r CompanyResult) CheckPositions() error {
+	return errors.Join(r.TeamAge.checkP95("position age in a team", 40*time.Second), r.FarAge.checkP95("position age between teams", 150*time.Second))
+}
+
+// CheckDelays fails if FLASH or speech is late. It needs a run with hundreds of deliveries.
+func (r CompanyResult) CheckDelays() error {
+	return errors.Join(r.Flash.checkP95("FLASH", 10*time.Second), r.Speech.checkP95("speech", 2*time.Second))
 }
 
 // A companyRun adds teams and nets to a run.

@@ -37,7 +37,7 @@ func TestCompanyWithProcesses(t *testing.T) {
 	}
 	result, err := exercise.RunCompany(t.Context(), p, companyProcesses{startProcesses(t, s, p.Nodes, p.TAK), t, p})
 	t.Log(result)
-	if err := errors.Join(err, result.Check(), result.CheckDelays()); err != nil {
+	if err := errors.Join(err, result.Check(), result.CheckPositions(), result.CheckDelays()); err != nil {
 		t.Error(err)
 	}
 }

@@ -31,6 +31,13 @@ func (d Delays) Percentile(p int) time.Duration {
 	return d[(len(d)*p+99)/100-1].Round(100 * time.Millisecond)
 }
 
+func (d Delays) checkP95(what string, most time.Duration) error {
+	if d.Percentile(95) > most {
+		return fmt.Errorf("%s: p95 %v, want at most %v", what, d.Percentile(95), most)
+	}
+	return nil
+}
+
 // Arrived counts those that are not Never.
 func (d Delays) Arrived() int {
 	n, _ := slices.BinarySearch(d, Never)

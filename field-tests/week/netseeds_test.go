@@ -146,7 +146,10 @@ func TestCompany(t *testing.T) {
 			if air := result.TeamAir[len(c.Nets)-1]; air > c.teamAir {
 				t.Errorf("the teams take %.1f %% of the slow net, want at most %.0f", air, c.teamAir)
 			}
-			if err := result.CheckDelays(); err != nil {
+			if err := result.CheckPositions(); err != nil {
+				t.Error(err)
+			}
+			if err := result.CheckDelays(); c.long && err != nil {
 				t.Error(err)
 			}
 		case only == "all" || only == "" && !c.long:
