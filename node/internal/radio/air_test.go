@@ -21,6 +21,7 @@ type air struct {
 	loss            float64
 	delay, jitter   time.Duration
 	keying          time.Duration // added to the airtime of each datagram
+	queueLimit      time.Duration // of airtime in one radio, which always takes one datagram; 0 for none
 	arp             bool          // unicast needs address resolution
 	stall           time.Duration // a fifth of the datagrams are up to so much later, as on a busy machine
 	drops           func(from, to int, dst netip.Addr) bool
@@ -164,6 +165,15 @@ func (h *host) Send(b []byte, to netip.AddrPort) error {
 }
 
 func (h *host) enqueue(out outgoing) {
+	if a := h.air; a.queueLimit > 0 && len(h.queue) > 0 {
+		queued := airtime(len(out.data), a.rate)
+		for _, o := range h.queue {
+			queued += airtime(len(o.data), a.rate)
+		}
+		if queued > a.queueLimit {
+			return
+		}
+	}
 	h.queue = append(h.queue, out)
 	if len(h.queue) == 1 {
 		h.air.waiting = append(h.air.waiting, h)

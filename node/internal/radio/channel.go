@@ -156,7 +156,10 @@ func (c *Channel) spaced(d datagram) time.Time {
 	s := c.station
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return c.spacer.next(d, airtime(len(d.data), cmp.Or(s.observed, c.RateBps)))
+	members := max(len(s.fanout.members), 1) // the channel's rate may be below that of any path
+	copyAir := airtime(len(d.data), cmp.Or(s.observed, c.RateBps)*uint64(members))
+	copyAir = max(copyAir, airtime(min(len(d.data), smallProbe), s.paths.rate))
+	return c.spacer.next(d, time.Duration(members)*copyAir)
 }
 
 // Heard records the source of a node's frame. The signature does not cover it, so it is

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"time"
@@ -16,7 +17,9 @@ const (
 	routedHeaderSize = 2  // markRouted, and the part of a fan-out that follows this copy, in 256ths
 	maxFanoutQueue   = 64 // datagrams
 	// fanoutLead is how much airtime of copies is put into the radio at once, whose queue is short.
-	fanoutLead = 600 * time.Millisecond
+	fanoutLead = 800 * time.Millisecond
+	// longCopy is the airtime from which that queue may hold only one copy.
+	longCopy = time.Second
 	// maxSpacing bounds the delay that the spacing of frames adds. It is below staleFrame.
 	maxSpacing = 4 * time.Second
 )
@@ -32,13 +35,60 @@ type fanout struct {
 
 	mu      sync.Mutex
 	members []netip.Addr
-	rate    uint64 // in bit/s, at which copies are released
+	radio   radioQueue
 }
 
-func (f *fanout) set(members []netip.Addr, rate uint64) {
+// A radioQueue estimates how many copies still wait in the radio.
+type radioQueue struct {
+	rate    uint64        // of one path in bit/s
+	least   time.Duration // airtime of a small probe, which includes the time to key
+	drained time.Time     // when the radio has sent all copies so far
+	yield   time.Duration // how much longer the turns of other nodes can make that
+}
+
+// airtime is somewhat less than the estimate, so that a higher rate can show. A long copy gets
+// somewhat more, because the next would be dropped behind it.
+func (q *radioQueue) airtime(size int) time.Duration {
+	air := max(airtime(size, q.rate), q.least)
+	if air < longCopy {
+		return air * 4 / 5
+	}
+	return air * 11 / 10
+}
+
+// wait returns how long until there is room for a copy.
+func (q *radioQueue) wait(size int, now time.Time) time.Duration {
+	return max(q.drained.Sub(now), 0) - max(fanoutLead-q.airtime(size), 0)
+}
+
+// sent counts a copy. Each of the other nodes may take a turn before it.
+func (q *radioQueue) sent(size, others int, now time.Time) {
+	air := q.airtime(size)
+	q.drained = later(q.drained, now).Add(air)
+	q.yield = time.Duration(others) * min(q.drained.Sub(now), max(air, fanoutLead))
+}
+
+// heard counts the copies of another node's frame, which have kept this node's waiting.
+func (q *radioQueue) heard(size, copies int, now time.Time) {
+	if q.drained.After(now) {
+		delay := min(time.Duration(copies)*q.airtime(size), q.yield)
+		q.drained = q.drained.Add(delay)
+		q.yield -= delay
+	}
+}
+
+func (f *fanout) set(members []netip.Addr, rate uint64, least time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.members, f.rate = members, rate
+	f.members = members
+	f.radio.rate, f.radio.least = rate, least
+}
+
+// heard takes the size of a member's frame.
+func (f *fanout) heard(size int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.radio.heard(size, len(f.members), time.Now())
 }
 
 func (f *fanout) Send(b []byte, to netip.AddrPort) error {
@@ -63,9 +113,10 @@ func unwrap(b []byte) (inner []byte, following uint8, ok bool) {
 	return b[routedHeaderSize:], b[1], true
 }
 
-// run sends the copies until ctx ends.
+// run sends the copies until ctx ends. A full radio drops the last ones, so the first member changes
+// after each pause. Within a burst it stays, which keeps the gaps between a member's frames even.
 func (f *fanout) run(ctx context.Context) {
-	drained := time.Now() // when the radio has sent all copies so far
+	first := 0
 	for {
 		var b []byte
 		select {
@@ -74,21 +125,42 @@ func (f *fanout) run(ctx context.Context) {
 			return
 		}
 		f.mu.Lock()
-		members, rate := f.members, f.rate
+		members := f.members
+		if f.radio.drained.Before(time.Now()) {
+			first = rand.IntN(maxHosts)
+		}
 		f.mu.Unlock()
-		for i, ip := range members {
-			if wait := time.Until(drained) - fanoutLead; wait > 0 && !sleep.For(ctx, wait) {
+		for i := range members {
+			if !f.awaitRoom(ctx, len(b)) {
 				return
 			}
-			if f.silent() || !egress.Allowed(ip) {
-				continue
-			}
-			following := uint8(256 * (len(members) - 1 - i) / len(members))
-			if f.socket.Send(wrap(b, following), netip.AddrPortFrom(ip, Port)) == nil {
-				drained = later(drained, time.Now()).Add(airtime(len(b), rate))
-			}
+			f.sendCopy(wrap(b, uint8(256*(len(members)-1-i)/len(members))), members[(first+i)%len(members)])
 		}
 	}
+}
+
+// awaitRoom reports false if ctx has ended.
+func (f *fanout) awaitRoom(ctx context.Context, size int) bool {
+	for {
+		f.mu.Lock()
+		wait := f.radio.wait(size, time.Now())
+		f.mu.Unlock()
+		if wait <= 0 {
+			return true
+		}
+		if !sleep.For(ctx, wait) {
+			return false
+		}
+	}
+}
+
+func (f *fanout) sendCopy(b []byte, to netip.Addr) {
+	if f.silent() || !egress.Allowed(to) || f.socket.Send(b, netip.AddrPortFrom(to, Port)) != nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.radio.sent(len(b), len(f.members), time.Now())
 }
 
 // pass hands over a datagram that the owner of the socket has read.

@@ -125,8 +125,7 @@ func (s *station) reviewPaths(now time.Time) {
 	pending := len(p.list(func(h *farHost) bool { return h.pending(now) }))
 	expected := len(p.list(func(h *farHost) bool { return h.pending(now) && h.expected() }))
 	s.survey.rate = p.rate / uint64(max(len(members)+expected, 1))
-	// Copies go somewhat faster than the estimates, so that a higher rate can show.
-	s.fanout.set(members, max(p.rate, s.observed*uint64(len(members)))*5/4)
+	s.fanout.set(members, max(p.rate, s.observed*uint64(len(members))), airtime(smallProbe, p.rate))
 	s.tendRoutedChannel(len(members), pending, now)
 	mode := Links
 	switch {
@@ -169,6 +168,7 @@ func (s *station) receiveRouted(d datagram) {
 	case d.data[0] != markFrame:
 		s.receiveProbe(d)
 	case h != nil && h.wanted():
+		s.fanout.heard(len(d.data))
 		s.receiveFrame(d)
 	}
 }

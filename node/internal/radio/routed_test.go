@@ -223,6 +223,56 @@ func TestAFrameReachesEachMemberOnce(t *testing.T) {
 	})
 }
 
+// A radio holds few copies of a large frame, and sometimes only one.
+func TestLargeFramesReachAllMembersOfASlowChannel(t *testing.T) {
+	for _, rate := range []uint64{2400, 4800, 9600, 19_200} {
+		a := routedAt(rate, 0)
+		a.queueLimit = 2 * time.Second
+		a.during(t, func(t *testing.T) {
+			a.startRouted(3)
+			a.keepContacts()
+			a.await("members", 5*time.Minute, hasMembers(2))
+			time.Sleep(10 * time.Minute)
+			const frames, size = 20, 700
+			for i := range byte(frames) {
+				if err := a.hosts[0].Channels()[0].Send(append([]byte{markFrame, i}, make([]byte, size)...)); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(4 * airtime(size, rate))
+			}
+			for _, h := range a.hosts[1:] {
+				if got := len(h.Channels()[0].frames); got < frames*3/4 {
+					t.Errorf("%d bit/s: node %d has %d of %d frames, want at least three quarters", rate, h.index, got, frames)
+				}
+			}
+		})
+	}
+}
+
+func TestCopiesWaitForTheTurnsOfOthers(t *testing.T) {
+	const size, others = 558, 4 // 0.4 s at 9,600 bit/s, after the speed-up
+	q, now := radioQueue{rate: 9600}, time.Now()
+	for i := range 2 {
+		if wait := q.wait(size, now); wait > 0 {
+			t.Fatalf("copy %d waits %v, want it to go at once", i, wait)
+		}
+		q.sent(size, others, now)
+	}
+	if got, want := q.wait(size, now), 400*time.Millisecond; got != want {
+		t.Errorf("the third copy waits %v, want %v", got, want)
+	}
+	q.heard(size, others, now)
+	if got, want := q.wait(size, now), 2*time.Second; got != want {
+		t.Errorf("after another node's frame it waits %v, want %v", got, want)
+	}
+	for range 100 {
+		q.heard(size, others, now)
+	}
+	if got, want := q.wait(size, now), 400*time.Millisecond+others*fanoutLead; got != want {
+		t.Errorf("after a flood it waits %v, want %v", got, want)
+	}
+}
+
 // Whatever a member's place in the fan-out, it sees the gap of a pair as the airtime of all copies.
 func TestSpacerShowsTheAirtimeOfAllCopies(t *testing.T) {
 	const members, short, long = 4, 20 * time.Millisecond, 80 * time.Millisecond // airtime of one copy
