@@ -48,9 +48,6 @@ func drawCompany(seed uint64) exercise.Company {
 	for i := range 2 + r.IntN(3) {
 		n := drawNet(r)
 		n.Name = fmt.Sprint("net", i)
-		if n.Bps > 0 {
-			n.Addressing = drawAddressing(seed, i)
-		}
 		if i > 0 {
 			parent := p.Nets[r.IntN(i)].Nodes
 			for _, k := range r.Perm(len(parent))[:1+r.IntN(4)/3] {
@@ -64,6 +61,7 @@ func drawCompany(seed uint64) exercise.Company {
 		if n.Bps > 0 && n.Bps < fastNet && len(n.Nodes) > 3 && r.IntN(3) == 0 {
 			n.Range = 2
 		}
+		n.Addressing = drawAddressing(seed, i, n.Radio, len(n.Nodes), n.Range)
 		n.Team = i == 0 || r.IntN(3) > 0
 		frame := time.Duration(float64(frameTime(n)) / (1 - n.Loss))
 		slowest = max(slowest, frame)

@@ -30,7 +30,7 @@ func drawRadio(seed uint64) drawnRadio {
 	if r.IntN(3) == 0 {
 		p.Range = (p.Nodes + 1) / 2
 	}
-	p.Addressing = drawAddressing(seed, 0)
+	p.Addressing = drawAddressing(seed, 0, p.Radio, p.Nodes, p.Range)
 	if seed == 0 {
 		p.Radio, p.Nodes, p.Range = exercise.Radio{Bps: 2400, Keying: 300 * time.Millisecond, Loss: .1}, 5, 0
 	}
