@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"outrider/mesh/egress"
 	"outrider/node/internal/sleep"
@@ -42,8 +45,24 @@ type fanout struct {
 type radioQueue struct {
 	rate    uint64        // of one path in bit/s
 	least   time.Duration // airtime of a small probe, which includes the time to key
-	drained time.Time     // when the radio has sent all copies so far
+	spent   *rate.Limiter // in microseconds of airtime; the tokens that it lacks are the backlog
 	yield   time.Duration // how much longer the turns of other nodes can make that
+}
+
+// maxCharge is the most airtime that a radioQueue counts at once.
+const maxCharge = time.Minute
+
+func newRadioQueue() radioQueue {
+	return radioQueue{spent: rate.NewLimiter(1e6, int(maxCharge.Microseconds()))}
+}
+
+// backlog is how long the radio needs for the copies so far.
+func (q *radioQueue) backlog(now time.Time) time.Duration {
+	return maxCharge - time.Duration(math.Round(q.spent.TokensAt(now)))*time.Microsecond
+}
+
+func (q *radioQueue) charge(air time.Duration, now time.Time) {
+	q.spent.ReserveN(now, int(min(air, maxCharge).Microseconds()))
 }
 
 // airtime is somewhat less than the estimate, so that a higher rate can show. A long copy gets
@@ -58,30 +77,30 @@ func (q *radioQueue) airtime(size int) time.Duration {
 
 // wait returns how long until there is room for a copy.
 func (q *radioQueue) wait(size int, now time.Time) time.Duration {
-	return max(q.drained.Sub(now), 0) - max(fanoutLead-q.airtime(size), 0)
+	return q.backlog(now) - max(fanoutLead-q.airtime(size), 0)
 }
 
 // sent counts a copy. Each of the other nodes may take a turn before it.
 func (q *radioQueue) sent(size, others int, now time.Time) {
 	air := q.airtime(size)
-	q.drained = later(q.drained, now).Add(air)
-	q.yield = time.Duration(others) * min(q.drained.Sub(now), max(air, fanoutLead))
+	q.charge(air, now)
+	q.yield = time.Duration(others) * min(q.backlog(now), max(air, fanoutLead))
 }
 
 // heard counts the copies of another node's frame, which have kept this node's waiting.
 func (q *radioQueue) heard(size, copies int, now time.Time) {
-	if q.drained.After(now) {
+	if q.backlog(now) > 0 {
 		delay := min(time.Duration(copies)*q.airtime(size), q.yield)
-		q.drained = q.drained.Add(delay)
+		q.charge(delay, now)
 		q.yield -= delay
 	}
 }
 
-func (f *fanout) set(members []netip.Addr, rate uint64, least time.Duration) {
+func (f *fanout) set(members []netip.Addr, bps uint64, least time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.members = members
-	f.radio.rate, f.radio.least = rate, least
+	f.radio.rate, f.radio.least = bps, least
 }
 
 // heard takes the size of a member's frame.
@@ -126,7 +145,7 @@ func (f *fanout) run(ctx context.Context) {
 		}
 		f.mu.Lock()
 		members := f.members
-		if f.radio.drained.Before(time.Now()) {
+		if f.radio.backlog(time.Now()) == 0 {
 			first = rand.IntN(maxHosts)
 		}
 		f.mu.Unlock()

@@ -23,7 +23,7 @@ type routing struct {
 
 // newRoutedStation takes over the socket unless it is shared with the station of the subnet.
 func newRoutedStation(i Interface, socket Socket, sharesSocket bool, c Config, sh *shared) *station {
-	f := &fanout{socket: socket, queue: make(chan []byte, maxFanoutQueue)}
+	f := &fanout{socket: socket, queue: make(chan []byte, maxFanoutQueue), radio: newRadioQueue()}
 	if sharesSocket {
 		f.in = make(chan datagram, 256)
 	}

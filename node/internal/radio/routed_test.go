@@ -251,7 +251,8 @@ func TestLargeFramesReachAllMembersOfASlowChannel(t *testing.T) {
 
 func TestCopiesWaitForTheTurnsOfOthers(t *testing.T) {
 	const size, others = 558, 4 // 0.4 s at 9,600 bit/s, after the speed-up
-	q, now := radioQueue{rate: 9600}, time.Now()
+	q, now := newRadioQueue(), time.Now()
+	q.rate = 9600
 	for i := range 2 {
 		if wait := q.wait(size, now); wait > 0 {
 			t.Fatalf("copy %d waits %v, want it to go at once", i, wait)
