@@ -43,10 +43,10 @@ type fanout struct {
 
 // A radioQueue estimates how many copies still wait in the radio.
 type radioQueue struct {
-	rate    uint64        // of one path in bit/s
-	least   time.Duration // airtime of a small probe, which includes the time to key
-	spent   *rate.Limiter // in microseconds of airtime; the tokens that it lacks are the backlog
-	yield   time.Duration // how much longer the turns of other nodes can make that
+	rate  uint64        // of one path in bit/s
+	least time.Duration // airtime of a small probe, which includes the time to key
+	spent *rate.Limiter // in microseconds of airtime; the tokens that it lacks are the backlog
+	yield time.Duration // how much longer the turns of other nodes can make that
 }
 
 // maxCharge is the most airtime that a radioQueue counts at once.
