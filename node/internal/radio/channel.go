@@ -1,7 +1,6 @@
 package radio
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -137,7 +136,7 @@ func (c *Channel) RecvFrom(ctx context.Context) ([]byte, netip.Addr, time.Time, 
 	for {
 		select {
 		case d := <-c.frames:
-			if time.Since(d.at) >= staleFrame {
+			if time.Since(d.at) >= staleFrame+c.extraSpacing() {
 				continue
 			}
 			if c.station.routed() {
@@ -156,10 +155,24 @@ func (c *Channel) spaced(d datagram) time.Time {
 	s := c.station
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	members := max(len(s.fanout.members), 1) // the channel's rate may be below that of any path
-	copyAir := airtime(len(d.data), cmp.Or(s.observed, c.RateBps)*uint64(members))
-	copyAir = max(copyAir, airtime(min(len(d.data), smallProbe), s.paths.rate))
-	return c.spacer.next(d, time.Duration(members)*copyAir)
+	return c.spacer.next(d, c.estimate())
+}
+
+// estimate needs the station's lock.
+func (c *Channel) estimate() routedEstimate {
+	s := c.station
+	return routedEstimate{members: len(s.fanout.members), pathRate: s.paths.rate, observed: s.observed}
+}
+
+// extraSpacing is how much longer than maxSpacing a frame may wait behind others.
+func (c *Channel) extraSpacing() time.Duration {
+	s := c.station
+	if !s.routed() {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return c.spacer.limit(c.estimate()) - maxSpacing
 }
 
 // Heard records the source of a node's frame. The signature does not cover it, so it is

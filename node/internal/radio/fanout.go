@@ -23,8 +23,6 @@ const (
 	fanoutLead = 800 * time.Millisecond
 	// longCopy is the airtime from which that queue may hold only one copy.
 	longCopy = time.Second
-	// maxSpacing bounds the delay that the spacing of frames adds. It is below staleFrame.
-	maxSpacing = 4 * time.Second
 )
 
 var errFanoutFull = errors.New("too many datagrams wait for their copies to be sent")
@@ -208,28 +206,4 @@ func (f *fanout) Close() error {
 		return f.socket.Close()
 	}
 	return nil
-}
-
-// A spacer makes copies arrive as frames on one shared channel would. The broadcast link takes
-// the gap before a frame for its airtime, and that has to be the airtime of all its copies. But a
-// node hears only its own copy, and those of different senders interleave.
-type spacer struct {
-	from       netip.Addr
-	ended, due time.Time // of the last frame: when its last copy was sent, and when it was delivered
-}
-
-// next returns when to deliver a frame. air is the present estimate for all its copies. The gap
-// between two frames of one sender is real, and so can correct that estimate.
-func (s *spacer) next(d datagram, air time.Duration) time.Time {
-	ended := d.at.Add(air * time.Duration(d.following) / 256)
-	gap := air * 7 / 8
-	if d.from.Addr() == s.from {
-		gap = min(max(ended.Sub(s.ended), 0), air)
-	}
-	due := later(ended, s.due.Add(gap))
-	if latest := d.at.Add(maxSpacing); due.After(latest) {
-		due = latest
-	}
-	*s = spacer{d.from.Addr(), ended, due}
-	return due
 }

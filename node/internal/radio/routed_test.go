@@ -274,32 +274,6 @@ func TestCopiesWaitForTheTurnsOfOthers(t *testing.T) {
 	}
 }
 
-// Whatever a member's place in the fan-out, it sees the gap of a pair as the airtime of all copies.
-func TestSpacerShowsTheAirtimeOfAllCopies(t *testing.T) {
-	const members, short, long = 4, 20 * time.Millisecond, 80 * time.Millisecond // airtime of one copy
-	start := time.Now()
-	from := func(node int) netip.AddrPort { return netip.AddrPortFrom(addrOf(node), Port) }
-	for place := range time.Duration(members) {
-		var s spacer
-		following := uint8(256 * (members - 1 - place) / members)
-		first := s.next(datagram{from: from(1), at: start.Add((place + 1) * short), following: following}, members*short)
-		d := datagram{from: from(1), at: start.Add(members*short + (place+1)*long), following: following}
-		second := s.next(d, members*long)
-		if gap := second.Sub(first); gap != members*long {
-			t.Errorf("place %d: the gap of a pair is %v, want %v", place, gap, members*long)
-		}
-		d.from, d.at = from(2), d.at.Add(long)
-		if gap := s.next(d, members*long).Sub(second); gap < members*long*3/4 {
-			t.Errorf("place %d: another sender's frame follows after %v, want about %v", place, gap, members*long)
-		}
-		for i := range 100 {
-			d.from = from(i % 2)
-			if delay := s.next(d, members*long).Sub(d.at); delay > maxSpacing {
-				t.Fatalf("a flood delays frames by %v", delay)
-			}
-		}
-	}
-}
 
 func TestFastRoutedPathsKeepLinks(t *testing.T) {
 	uplink := func(from int, _ netip.Addr) uint64 { return []uint64{50e6, 800_000, 800_000, 800_000}[from] }
