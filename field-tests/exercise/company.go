@@ -87,6 +87,9 @@ func (r CompanyResult) Check() error {
 	return nil
 }
 
+// Quiet reports whether every net has come to rest.
+func (r CompanyResult) Quiet() bool { return slices.Max(r.RestAir) <= 20 }
+
 // CheckPositions fails if positions are too old.
 func (r CompanyResult) CheckPositions() error {
 	return errors.Join(r.TeamAge.checkP95("position age in a team", 40*time.Second), r.FarAge.checkP95("position age between teams", 150*time.Second))
@@ -157,7 +160,12 @@ func RunCompany(ctx context.Context, p Company, f CompanyField) (res CompanyResu
 	res.TeamText, res.Text, res.Flash, res.Photo = c.delaysOf("team"), c.delaysOf("text"), c.delaysOf("flash"), c.delaysOf("photo")
 	res.FirstFlash = c.delaysOf("first").Percentile(100)
 	pause(ctx, p.Rest/2)
-	res.RestAir = c.airtime(p.Rest / 2)
+	for range 4 { // nodes may still have to publish new prekeys
+		res.RestAir = c.airtime(p.Rest / 2)
+		if res.Quiet() {
+			break
+		}
+	}
 	res.Speech = c.speechDelays()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -347,13 +355,14 @@ func (c *companyRun) team(node int) Net {
 	return c.plan.Nets[i]
 }
 
-// track reports a node's position and reads its mail every 5 s. From a third of a phase on, it
+// track reports a node's position and reads its mail, every 5 s in a short run. From a third of a phase on, it
 // samples the age of the positions that the node should see.
 func (c *companyRun) track(device tracker, node int) {
 	start, begun := c.when("work"), time.Now()
 	c.after(time.Duration(c.draw(int(positionEvery/time.Millisecond)))*time.Millisecond, func() error {
 		defer device.close()
-		for first := true; first || pause(c.ctx, 5*time.Second) && c.when("rest").IsZero(); first = false {
+		every := min(max(5*time.Second, c.plan.Work/100), positionEvery)
+		for first := true; first || pause(c.ctx, every) && c.when("rest").IsZero(); first = false {
 			c.members[node].read(c.ctx)
 			seen, err := device.exchange(c.ctx, 48+time.Since(start).Seconds()/1e5) // the latitude tells the time
 			if err != nil {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +47,9 @@ func drawCompany(seed uint64) exercise.Company {
 	for i := range 2 + r.IntN(3) {
 		n := drawNet(r)
 		n.Name = fmt.Sprint("net", i)
+		if n.Bps > 0 {
+			n.Addressing = drawAddressing(seed, i)
+		}
 		if i > 0 {
 			parent := p.Nets[r.IntN(i)].Nodes
 			for _, k := range r.Perm(len(parent))[:1+r.IntN(4)/3] {
@@ -61,7 +63,6 @@ func drawCompany(seed uint64) exercise.Company {
 		if n.Bps > 0 && n.Bps < fastNet && len(n.Nodes) > 3 && r.IntN(3) == 0 {
 			n.Range = 2
 		}
-		n.Addressing = drawAddressing(seed, i, n.Radio, len(n.Nodes), n.Range)
 		n.Team = i == 0 || r.IntN(3) > 0
 		frame := time.Duration(float64(frameTime(n)) / (1 - n.Loss))
 		slowest = max(slowest, frame)
@@ -95,10 +96,8 @@ func TestNetSeeds(t *testing.T) {
 		for _, n := range p.Nets {
 			path += frameTime(n)
 		}
-		if most := 2*time.Second + 10*path; result.Flash.Percentile(50) > most {
-			t.Errorf("the median FLASH takes over %v", most)
-		}
-		if slices.Max(result.RestAir) > 20 {
+		checkFlash(t, result.Flash, path)
+		if !result.Quiet() {
 			t.Error("a channel is not quiet again")
 		}
 	})

@@ -30,7 +30,7 @@ func drawRadio(seed uint64) drawnRadio {
 	if r.IntN(3) == 0 {
 		p.Range = (p.Nodes + 1) / 2
 	}
-	p.Addressing = drawAddressing(seed, 0, p.Radio, p.Nodes, p.Range)
+	p.Addressing = drawAddressing(seed, 0)
 	if seed == 0 {
 		p.Radio, p.Nodes, p.Range = exercise.Radio{Bps: 2400, Keying: 300 * time.Millisecond, Loss: .1}, 5, 0
 	}
@@ -87,6 +87,18 @@ func inOwnProcess(t *testing.T, test, variable string) {
 	}
 }
 
+// checkFlash holds FLASH to multiples of its airtime along the path. The slowest one may lose
+// several repetitions in a row.
+func checkFlash(t *testing.T, flash exercise.Delays, airtime time.Duration) {
+	t.Logf("FLASH: airtime %v, median %v, slowest %v", airtime, flash.Percentile(50), flash.Percentile(100))
+	if most := time.Second + 10*airtime; flash.Percentile(50) > most {
+		t.Errorf("the median FLASH takes over %v", most)
+	}
+	if most := 30*time.Second + 50*airtime; flash.Percentile(100) > most {
+		t.Errorf("the slowest FLASH takes over %v", most)
+	}
+}
+
 func playRadio(t *testing.T, d drawnRadio) {
 	result := playAddressed(t, d.Plan)
 	fmt.Printf("%v: %v; at rest %.1f %%; FLASH median %v, frame %v\n", d, result, result.RestPercent, result.Flash.Percentile(50), d.frame)
@@ -96,9 +108,7 @@ func playRadio(t *testing.T, d drawnRadio) {
 	if result.FirstText == exercise.Never {
 		t.Error("the first FLASH has not arrived")
 	}
-	if most := time.Second + time.Duration(10*d.hops)*d.frame; result.Flash.Percentile(50) > most {
-		t.Errorf("the median FLASH takes over %v", most)
-	}
+	checkFlash(t, result.Flash, time.Duration(d.hops)*d.frame)
 	if result.RestPercent > 20 {
 		t.Error("the channel is not quiet again")
 	}

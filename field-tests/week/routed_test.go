@@ -39,6 +39,7 @@ func routedRows() []routedRow {
 		row("1M", exercise.Radio{Bps: 1_000_000, Loss: .1}, 8, false, 8, time.Second),
 		row("32k", exercise.Radio{Bps: 32_000, Loss: .1}, 6, false, 60, 4*time.Second),
 		row("9k6-three", exercise.Radio{Bps: 9600, Loss: .1}, 3, false, 50, 4*time.Second),
+		row("9k6-six", exercise.Radio{Bps: 9600, Loss: .05}, 6, false, 85, 15*time.Second),
 		row("64k-collisions", exercise.Radio{Bps: 64_000, Loss: .05, Keying: 20 * time.Millisecond, Collisions: true}, 5, false, 50, 3*time.Second),
 	}
 }
@@ -126,22 +127,15 @@ func radioOn(c *exercise.Channel, name string, of int) node.Interface {
 	return node.Interface{Name: name, Addr: c.Prefix(of), MTU: 1500, Routes: c.Routes, Open: open}
 }
 
-// slowestFrame is the airtime of a short message on the slowest flat radio. It is also the limit
-// that the handbook states for routed radios.
-var slowestFrame = frameOn(exercise.Radio{Bps: 2400, Keying: 300 * time.Millisecond}, 2, 0)
-
-// drawAddressing makes about a quarter of the radios routed, half of them on IPv6. One that would then
-// be slower than slowestFrame stays flat. The random stream is its own.
-func drawAddressing(seed uint64, net int, r exercise.Radio, nodes, reach int) exercise.Addressing {
-	draw := rand.New(rand.NewPCG(seed, 514+uint64(net))).IntN(6)
-	if draw > 1 || r.Bps == 0 {
-		return exercise.Flat
+// drawAddressing makes a quarter of the nets routed, half of them on IPv6. Its random stream is its own.
+func drawAddressing(seed uint64, net int) exercise.Addressing {
+	switch rand.New(rand.NewPCG(seed, 514+uint64(net))).IntN(8) {
+	case 0:
+		return exercise.RoutedIPv4
+	case 1:
+		return exercise.RoutedIPv6
 	}
-	r.Addressing = []exercise.Addressing{exercise.RoutedIPv4, exercise.RoutedIPv6}[draw]
-	if frameOn(r, nodes, reach) > slowestFrame {
-		return exercise.Flat
-	}
-	return r.Addressing
+	return exercise.Flat
 }
 
 // frameOn is the airtime of a short message on one hop. A routed frame is sent once for each neighbour.
