@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/media/cascade/internal/hop"
 	"outrider/mesh/identity"
 )
 
@@ -108,6 +109,10 @@ func (m *medium) Message(from identity.NodeID, raw []byte) {
 		origin = r.node
 	}
 	o := opening{label: uint64(mark(shortOf(origin)))<<32 | uint64(s.id), origin: origin, id: s.id, kind: s.kind, to: b.destinations(s)}
+	served := 0 // destinations of the flow before this frame
+	if f := b.flows.all[flowID{shortOf(origin), s.id}]; f != nil && len(f.kept) > 0 {
+		served = len(b.targets(f))
+	}
 	switch d := l.feeds[o.label]; {
 	case d == nil && len(o.to) > 0:
 		l.handleOpening(now, o)
@@ -124,7 +129,22 @@ func (m *medium) Message(from identity.NodeID, raw []byte) {
 			b.dropFeed(other)
 		}
 	}
+	if served > 0 && len(b.targets(d.flow)) > served {
+		b.castKept(now, d)
+	}
 	b.forwardIfNew(now, d, s.seq, s.data)
+}
+
+// castKept broadcasts a flow's kept frames for the new destinations of a feed. A relay may overhear
+// a frame from another relay before it gets the copy that names it, which is then a duplicate.
+func (b *Bus) castKept(now hop.Time, d *feed) {
+	f := d.flow
+	b.plan(now, f)
+	for _, k := range f.kept {
+		for _, c := range f.casts {
+			c.send(f, d.link, k.seq, k.data)
+		}
+	}
 }
 
 // destinations returns the nodes that a frame from a medium is for, as far as they concern this
