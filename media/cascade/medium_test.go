@@ -160,6 +160,44 @@ func TestARelayServesHiddenNodesOnce(t *testing.T) {
 	})
 }
 
+// Node 0 reaches 3 through 1, and 4 through 2. Node 2 loses a frame, and overhears 1 before the repair.
+func TestARelayForwardsWhatItHasOverheard(t *testing.T) {
+	inWorld(t, 5, func(t *testing.T, w *world) {
+		e := w.ether(300, func(a, b int) bool { return max(a, b) < 3 || max(a, b) == min(a, b)+2 }, 0, 1, 2, 3, 4)
+		status := sharedStatus(300)
+		for _, b := range w.nodes {
+			status.Relayed = append(status.Relayed, b.Self())
+		}
+		e.ports[1].handler.Status(status)
+		e.ports[2].handler.Status(status)
+		all := w.share(0, 1, 2, 3, 4)
+		e.queue <- func() { e.ports[2].handler = repairing{e.ports[2].handler, w.nodes[0].Self()} }
+		if err := all[0].Send(frame{Class: cascade.Control, Data: []byte{1}}); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Second)
+		for i := 1; i < len(all); i++ {
+			if got := len(all[i].frames); got != 1 {
+				t.Errorf("node %d has %d frames, want 1", i, got)
+			}
+		}
+	})
+}
+
+// repairing delays the messages of one neighbour, as their repair would.
+type repairing struct {
+	cla.SharedHandler
+	lossy identity.NodeID
+}
+
+func (r repairing) Message(from identity.NodeID, message []byte) {
+	if from != r.lossy {
+		r.SharedHandler.Message(from, message)
+		return
+	}
+	time.AfterFunc(400*ms, func() { r.SharedHandler.Message(from, message) })
+}
+
 func TestTalkCrossesOnlyChannelsThatLeadToListeners(t *testing.T) {
 	inWorld(t, 7, func(t *testing.T, w *world) {
 		w.ether(500, nil, 0, 1, 2)
