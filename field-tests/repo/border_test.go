@@ -104,7 +104,7 @@ var borders = []struct {
 	{"github.com/quic-go/", []string{"mesh/cla/p2p", "field-tests/bench/wire"}, "a transport of libp2p, and what files on a radio are compared with"},
 	{"github.com/hashicorp/", []string{"mesh/gossip"}, "membership; gossip.Neighbour crosses instead"},
 	{"github.com/dgraph-io/", []string{"store/internal/kv"}, "the database can be replaced in one place; no transaction crosses"},
-	{"github.com/coder/", []string{"node/nets", "node/internal/pocket", "node", "field-tests/browser/ptt"}, "the sockets of push-to-talk and ntfy; node has it for tests only"},
+	{"github.com/coder/", []string{"node/nets", "node/internal/pocket", "node", "field-tests/browser/ptt", "field-tests/exercise"}, "the sockets of push-to-talk and ntfy; node has it for tests only"},
 	{"github.com/pion/", []string{"media/rtc", "media/rtc/rtctest", "node/internal/rtsp"}, "calls and cameras; our own offers and answers cross instead"},
 	{"github.com/bluenviron/", []string{"node/internal/rtsp"}, "RTSP; only RTP packets cross"},
 	{"github.com/coreos/go-oidc", []string{"node/internal/sso"}, "single sign-on; only a user id and a name cross"},
