@@ -35,7 +35,7 @@ func TestCompanyWithProcesses(t *testing.T) {
 		}
 		s.Nets = append(s.Nets, net)
 	}
-	result, err := exercise.RunCompany(t.Context(), p, companyProcesses{startProcesses(t, s, p.Nodes, p.TAK), t, p})
+	result, err := exercise.RunCompany(t.Context(), p, companyProcesses{startProcesses(t, s, p.Nodes+1, p.TAK), t, p})
 	t.Log(result)
 	if err := errors.Join(err, result.Check(), result.CheckPositions(), result.CheckDelays()); err != nil {
 		t.Error(err)
