@@ -43,6 +43,12 @@ type squad struct {
 	pages   []*page
 }
 
+// measuredRate is the rate of full frames, which includes the time to key. A node knows it from its probes.
+func measuredRate(r exercise.Radio) uint64 {
+	const bits = 8 * 1294
+	return uint64(bits / (r.Keying.Seconds() + bits/float64(r.Bps)))
+}
+
 // onChannel runs a test with nodes that stand in a line and hear so many to each side.
 func onChannel(t *testing.T, nodes, reach int, r exercise.Radio, test func(*squad)) {
 	var names []string
@@ -58,7 +64,7 @@ func onChannel(t *testing.T, nodes, reach int, r exercise.Radio, test func(*squa
 		for i := range nodes {
 			station, air := w.row(1, lan)[0], airPort{s.channel.Open(i)}
 			agent := mesh.NewShell(mesh.ShellConfig{Self: station.Bus.Self(), Store: memstore.New(uint64(i)), Blind: true, Live: station.Bus, Log: slog.New(slog.DiscardHandler)})
-			config := mesh.ChannelConfig{Medium: air, Trust: air, Key: station.Key, FrameSize: 1252, Overhead: 42, RateBps: uint64(r.Bps)}
+			config := mesh.ChannelConfig{Medium: air, Trust: air, Key: station.Key, FrameSize: 1252, Overhead: 42, RateBps: measuredRate(r)}
 			for _, run := range []func(context.Context) error{agent.Run, func(ctx context.Context) error { return agent.ServeChannel(ctx, config) }} {
 				running.Go(func() {
 					if err := run(w.Context()); err != nil {

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// strayAfter is the least time without a sample after which the neighbours' rate may replace ours.
+const strayAfter = 5 * time.Second
+
 // An echo tells a sender which frame has arrived, how long it waited, and the rate.
 type echo struct {
 	record
@@ -67,6 +70,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		return
 	}
 	m.received(lost, max(wait, 0))
+	e.dropStrayRate(now)
 	e.talk.waited(now, wait/2) // on a channel that is so full, an echo may never come
 
 	r := record{kind: kindEcho, to: n.name, seq: h.seq}
@@ -90,6 +94,25 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		e.echoes = append(e.echoes, echo{r, now + e.within(t.window)})
 	case i >= 0:
 		e.echoes = slices.Delete(e.echoes, i, i+1)
+	}
+}
+
+// dropStrayRate adopts the neighbours' rate if most of them state over twice this node's, and no
+// frame has had to wait lately. Frames that were lost in a row look like a steep fall in rate, and an
+// idle channel gives too few samples to correct that. A real fall shows again in the next queue.
+func (e *Engine) dropStrayRate(now Time) {
+	m, higher := &e.meter, 0
+	if now-m.sampled < strayAfter+4*e.timing().frame {
+		return
+	}
+	for _, n := range e.near.all {
+		if n.confirmed && n.rate > 2*m.rate {
+			higher++
+		}
+	}
+	if higher >= 2 && 2*higher > len(e.near.all) {
+		m.adopt(min(e.near.rate(), 8*m.rate))
+		m.sampled = now
 	}
 }
 

@@ -349,6 +349,36 @@ func TestAnIdleChannelIsMeasured(t *testing.T) {
 	}
 }
 
+func TestAStrayEstimateIsDropped(t *testing.T) {
+	w := newWorld(t, radio{nodes: 5, bps: 256_000}, 1)
+	w.run(2 * time.Minute)
+	for _, s := range w.all {
+		s.probe = never
+	}
+	stray := &w.all[0].meter
+	rate := stray.rate
+	stray.adopt(rate / 4)
+	w.run(10 * sec)
+	for _, s := range w.all {
+		if s.meter.differs(rate, 25) {
+			t.Errorf("node %d estimates %d B/s, want about %d", s.index, s.meter.rate, rate)
+		}
+	}
+}
+
+func TestAMissedConfirmationIsAskedForWithTheNextBeacon(t *testing.T) {
+	w := newWorld(t, radio{nodes: 5, bps: 32_000}, 1)
+	w.run(time.Minute)
+	for range 5 {
+		n := w.all[0].near.all[0]
+		w.all[0].confirm(n, false)
+		w.run(2*w.all[0].interval(w.now) + sec)
+		if !n.confirmed {
+			t.Fatal("the neighbour is still unconfirmed after two beacons")
+		}
+	}
+}
+
 func TestFlashOvertakesAndFilesKeepAShare(t *testing.T) {
 	for sender := range 2 {
 		w := newWorld(t, radio{nodes: 4, bps: 64000}, 1)

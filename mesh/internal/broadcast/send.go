@@ -244,8 +244,17 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 		e.fillComparisons(now, b, class)
 	}
 	if !listFirst {
-		e.near.fill(now, b, 4*e.interval(now))
+		e.near.fill(now, b, e.listPeriod(now))
 	}
+}
+
+// listPeriod is how often the list of neighbours joins a frame. It also asks for confirmation, so
+// outside a crowd every beacon has it while one is missing.
+func (e *Engine) listPeriod(now Time) time.Duration {
+	if len(e.near.all) <= crowd && slices.ContainsFunc(e.near.all, func(n *neighbour) bool { return !n.confirmed }) {
+		return e.interval(now) / 2
+	}
+	return 4 * e.interval(now)
 }
 
 // interval is the longest time between two digests of this node.

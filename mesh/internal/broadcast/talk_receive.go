@@ -121,7 +121,7 @@ func (e *Engine) onHead(now Time, n *neighbour, r *record, known uint16) {
 		s.askAt = min(s.askAt, now+e.within(e.requestWindow()))
 	}
 	if s.next == s.end && s.version != s.stated && s.stateAskAt == never {
-		s.stateAskAt = now + e.within(e.timing().window)
+		s.stateAskAt = now + e.within(e.timingWithin(time.Second/4).window)
 	}
 }
 
@@ -292,8 +292,8 @@ func (e *Engine) awaitRepair(now Time, s *stream, r *record) {
 		s.askAt = now + e.requestTimeout()
 	}
 	if r.marks&markState != 0 && s.stateAskAt != never {
-		t := e.timing()
-		s.stateAskAt = now + (t.rtt+2*t.window)<<min(s.stateAsks, 6)
+		t := e.timingWithin(time.Second / 4) // the queues of a crowd that joins at once are soon gone
+		s.stateAskAt = now + (t.rtt+2*t.window)<<min(s.stateAsks/2, 6)
 		s.stateAsks++
 	}
 }

@@ -143,11 +143,18 @@ func (e *Engine) queueState(now Time) Time {
 }
 
 // talkDue is when talk needs a frame. Speech waits for the packets that are to share its frame.
+// The end of speech and acknowledgements do not wait for this node's share: a speaker has used
+// that up for keys, and what is not acknowledged is sent again by everybody.
 func (e *Engine) talkDue(plan speechPlan) Time {
 	t := &e.talk
 	speech, other, packets := never, never, 0
 	for _, p := range t.waiting {
-		if p.marks&markSpeech == 0 {
+		switch {
+		case p.marks&markSpeech != 0:
+		case p.since < t.spoke+lateAfter:
+			speech = min(speech, p.since+gatherFor)
+			continue
+		default:
 			other = min(other, p.since+gatherFor)
 			continue
 		}
@@ -166,7 +173,7 @@ func (e *Engine) talkDue(plan speechPlan) Time {
 		other = min(other, d.due)
 	}
 	if len(t.acks) > 0 {
-		other = min(other, t.ackDue)
+		speech = min(speech, t.ackDue)
 	}
 	if t.tails > 0 && len(t.waiting) == 0 {
 		speech = min(speech, t.tailDue)
@@ -297,7 +304,7 @@ func (e *Engine) fillHead(now Time, b *builder) {
 func (e *Engine) onMissing(now Time, r *record) {
 	t := &e.talk
 	if r.marks&markState != 0 && t.version != 0 {
-		t.stateDue = min(t.stateDue, now+e.within(e.timing().window))
+		t.stateDue = min(t.stateDue, now+e.within(e.timingWithin(time.Second/4).window))
 	}
 	underWay := e.planSpeech().air + e.timingWithin(time.Second).slot
 	for _, p := range t.kept {

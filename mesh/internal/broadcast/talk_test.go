@@ -152,6 +152,23 @@ func TestMessagesForOneArriveThereOnly(t *testing.T) {
 	}
 }
 
+func TestASpeakerWhoseShareIsUsedUpStillEndsAndAcknowledges(t *testing.T) {
+	w := newWorld(t, radio{nodes: 13, bps: 32_000}, 1)
+	ears, speaker := w.talkers(13), w.all[0]
+	speaker.talk.control.Charge(w.now, time.Minute)
+	packets := speaker.speak(3 * sec)
+	speaker.say(Message{Data: []byte("end")})
+	w.run(sec)
+	if got := ears[1].messages; len(got) != packets+1 {
+		t.Fatalf("%d messages have come, want %d packets and the end", len(got), packets)
+	}
+	w.all[1].say(Message{To: speaker.cfg.Self, Data: []byte("heard")})
+	w.run(staleAfter)
+	if got := len(ears[0].messages); got != 1 {
+		t.Errorf("a message for the speaker was sent %d times, want once", got)
+	}
+}
+
 func TestSpeechIsBehindFlashAndAheadOfFiles(t *testing.T) {
 	for sender := range 2 {
 		w := newWorld(t, radio{nodes: 4, bps: 32_000, loss: .05}, 1)
