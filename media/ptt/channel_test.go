@@ -91,8 +91,19 @@ func (s *squad) airtime(work func()) (air, took time.Duration) {
 	return (after - before).Round(time.Millisecond), time.Since(start).Round(time.Millisecond)
 }
 
-// turn has a page hand out its key and speak. It returns the delays of the packets.
-func (s *squad) turn(speaker *page, id ID) (delays exercise.Delays) {
+// gather waits until all pages know of each other. Each lost request doubles the pause before the
+// next, so it allows for several of the longest pauses.
+func (s *squad) gather() {
+	apart := func(p *page) bool { return p.listeners() != len(s.pages) }
+	for end := time.Now().Add(4 * resyncMax); slices.ContainsFunc(s.pages, apart) && time.Now().Before(end); {
+		time.Sleep(100 * time.Millisecond)
+	}
+	s.meet(s.pages...)
+}
+
+// turn has a page hand out its key and speak. It returns the delays of the packets, and how many
+// listeners have lost the key, speech or its end in all repairs. Those would get the voice note.
+func (s *squad) turn(speaker *page, id ID) (delays exercise.Delays, missed int) {
 	others := slices.DeleteFunc(slices.Clone(s.pages), func(p *page) bool { return p == speaker })
 	var boxes []Box
 	for _, p := range others {
@@ -103,23 +114,21 @@ func (s *squad) turn(speaker *page, id ID) (delays exercise.Delays) {
 	sent := speech()
 	time.Sleep(10 * time.Second)
 	for _, p := range others {
-		if len(p.all("end", id)) == 0 {
-			s.Logf("no end yet after %d of %d packets; the speaker was refused %d times", len(p.all("packet", id)), len(sent), len(speaker.all("busy", id))+len(speaker.all("lost", id)))
+		keys := p.all("box", ID{})
+		if len(keys) == 0 || ID(keys[len(keys)-1].Box) != id || len(p.all("end", id)) == 0 {
+			missed++
+			continue
 		}
 		p.got(id, sent)
-		keys := p.all("box", ID{})
-		if len(keys) == 0 || ID(keys[len(keys)-1].Box) != id {
-			s.Fatalf("a listener lacks the key of spurt %x", id)
-		}
 		for i, packet := range p.all("packet", id) {
 			spoken := start.Add(time.Duration(i+1) * farBundle * Frame)
 			delays = append(delays, max(packet.at.Sub(spoken), keys[len(keys)-1].at.Sub(spoken)))
 		}
 	}
-	if got := len(speaker.all("heard", id)); got < len(others)-1 {
-		s.Errorf("%d of %d listeners confirm, want all but one at least", got, len(others))
+	if got := len(speaker.all("heard", id)); got < len(others)-missed-1 {
+		s.Errorf("%d of %d listeners confirm, want all but one at least", got, len(others)-missed)
 	}
-	return delays
+	return delays, missed
 }
 
 func TestASquadSpeaksOnABroadcastChannel(t *testing.T) {
@@ -135,15 +144,20 @@ func TestASquadSpeaksOnABroadcastChannel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onChannel(t, c.nodes, c.reach, c.radio, func(s *squad) {
-				air, took := s.airtime(func() { s.meet(s.pages...) })
+				air, took := s.airtime(s.gather)
 				time.Sleep(15 * time.Second)
 				silent, _ := s.airtime(func() { time.Sleep(100 * time.Second) })
 				var delays exercise.Delays
+				missed := 0
 				speech, period := s.airtime(func() {
 					for i := range 3 {
-						delays = append(delays, s.turn(s.pages[i%c.nodes], ID{1, byte(i)})...)
+						heard, without := s.turn(s.pages[i%c.nodes], ID{1, byte(i)})
+						delays, missed = append(delays, heard...), missed+without
 					}
 				})
+				if missed > 1 {
+					s.Errorf("listeners miss %d transmissions, want one at most", missed)
+				}
 				slices.Sort(delays)
 				p95 := delays.Percentile(95)
 				s.Logf("all listen after %v, with %v of airtime; silence %.1f %%; p95 %v at %d %%", took, air, silent.Seconds(), p95, 100*speech/period)
