@@ -105,7 +105,8 @@ type companyRun struct {
 	*run
 	plan  Company
 	nets  CompanyField
-	rooms []string // by net; empty unless it is a team
+	rooms []string     // by net; empty unless it is a team
+	taks  []*takDevice // by node, if the plan has them
 	talk  []*teamTalk
 
 	mu              sync.Mutex
@@ -195,12 +196,30 @@ func (c *companyRun) foundTeams() error {
 			}
 		}
 	}
+	if err := c.enrolTAK(); err != nil {
+		return err
+	}
 	pause(c.ctx, 10*time.Second)
 	return each(c.unit(), func(m *member) error {
 		m.read(c.ctx)
 		pause(c.ctx, 10*time.Second)
 		return m.stop(false)
 	})
+}
+
+// enrolTAK gives each node's client its certificate. It takes one at a time, because each needs an RSA key.
+func (c *companyRun) enrolTAK() error {
+	if !c.plan.TAK {
+		return nil
+	}
+	for _, m := range c.unit() {
+		device := &takDevice{member: m}
+		if err := device.enrol(c.ctx); err != nil {
+			return err
+		}
+		c.taks = append(c.taks, device)
+	}
+	return nil
 }
 
 // deploy switches all on together, and has the first node send a FLASH to all.
@@ -294,7 +313,7 @@ func (c *companyRun) startAll() {
 	}
 	if c.plan.TAK {
 		for _, node := range all {
-			c.track(&takDevice{member: c.members[node]}, node)
+			c.track(c.taks[node], node)
 		}
 	}
 }
