@@ -58,8 +58,9 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 		engine.Host, engine.Packet = d.packet, d.packet.engineConfig()
 		auth.Packet = &frameauth.Packet{
 			Known: c.Packet.Known, State: c.Packet.State, Save: c.Packet.Save,
-			Period: func() time.Duration { return d.engine.FramePeriod() },
-			Met:    func(name uint32) { d.engine.Met(d.now(), broadcast.Name(name)) },
+			Period:  func() time.Duration { return d.engine.FramePeriod() },
+			Met:     func(name uint32) { d.engine.Met(d.now(), broadcast.Name(name)) },
+			Rekeyed: func(name uint32) { d.engine.Rekeyed(d.now(), broadcast.Name(name)) },
 		}
 	}
 	if live, ok := s.cfg.Live.(cla.SharedLive); ok && c.Packet == nil {

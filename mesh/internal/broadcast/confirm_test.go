@@ -156,6 +156,25 @@ func TestAPacketRadioSendsFlashWhenTheFasterPathFails(t *testing.T) {
 	w.await(5*time.Second, key)
 }
 
+func TestFlashIsRepeatedForANodeThatGetsTheNewSecret(t *testing.T) {
+	w := newBand(t, band{nodes: 3, lora: air.LongFast, duty: 1000}, 1)
+	w.run(30 * time.Minute)
+	giver, taker := w.all[0], w.all[2]
+	w.apart = func(a, b int) bool { return a == taker.index || b == taker.index }
+	keys := []Key{w.all[1].writeFlash(textSize), taker.writeFlash(textSize)}
+	w.run(50 * time.Second)
+	w.apart = nil
+	for _, s := range w.all {
+		s.budget.hastened.Charge(w.now, time.Hour) // no beacon helps
+		s.beacon = w.now + time.Hour
+	}
+	giver.Rekeyed(w.now, taker.cfg.Self)
+	giver.poll()
+	taker.Rekeyed(w.now, giver.cfg.Self)
+	taker.poll()
+	w.await(30*time.Second, keys...)
+}
+
 // The hearers still believe in the faster path, and the two messages may collide.
 func TestFlashIsRepairedOnAPacketRadioAfterTheFasterPathFails(t *testing.T) {
 	for seed := range uint64(30) {

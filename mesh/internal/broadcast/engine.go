@@ -60,6 +60,7 @@ type inventory struct {
 	custody   custody
 	confirms  confirmations
 	withheld  []withheld // on a packet radio
+	alerts    []alert    // the same
 	kept      archiveFeed
 	offers    offers
 	requested recent[struct{}] // by any neighbour on a packet radio
@@ -135,6 +136,7 @@ func (e *Engine) Add(now Time, it Item) {
 	e.in.remove(it.Key)
 	if e.cfg.Packet != nil {
 		e.weighCover(now, it)
+		e.noteAlert(now, it)
 		e.spread(now, it)
 		return
 	}

@@ -86,8 +86,17 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 		e.leaveSilentGiver()
 	}
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
-	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.spread()*e.jitter(), body: body, repeats: requestRepeats})
+	e.plan(plan{kind: kindRequest, key: under, due: now + e.requestDelay(), body: body, repeats: requestRepeats})
 	return nil
+}
+
+// requestDelay spreads the requests of all who lack a secret. On a packet radio each takes long with
+// its answer, so the time grows with the number of nodes, up to a squad.
+func (e *Endpoint) requestDelay() time.Duration {
+	if e.cfg.Packet == nil {
+		return 3 * e.jitter()
+	}
+	return time.Duration(min(max(3*len(e.sessions)/2, 2), 9)) * e.jitter()
 }
 
 func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, request []byte) error {
@@ -107,6 +116,7 @@ func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, req
 	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(e.id, s.id), given)
 	if err == nil && e.cfg.Packet != nil {
 		sealed = s.grant.keep(request, given, sealed)
+		e.cfg.Packet.Rekeyed(s.id.name()) // the engine's frames follow the grant
 	}
 	if err == nil {
 		e.plan(plan{kind: kindGrant, key: under, name: s.id.name(), due: now, body: append(binary.BigEndian.AppendUint32(nil, s.id.name()), sealed...)})
@@ -123,6 +133,9 @@ func (e *Endpoint) onGrant(now time.Duration, s *session, sealed []byte) error {
 	e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
 	if err := e.cfg.Trust.Take(s.node, given); err != nil {
 		return err
+	}
+	if e.cfg.Packet != nil {
+		e.cfg.Packet.Rekeyed(s.id.name())
 	}
 	return e.reload(now)
 }

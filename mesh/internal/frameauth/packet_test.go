@@ -12,6 +12,7 @@ import (
 func startPacket(t testing.TB, n byte, p *Packet) (*Endpoint, *trust) {
 	tr := &trust{keys: [][]byte{make([]byte, 32)}}
 	p.Period, p.Met, p.Save = shortWindow, func(uint32) {}, func(state []byte) { p.State = state }
+	p.Rekeyed = func(uint32) {}
 	e := New(Config{
 		Key: identity.PrivateKeyFromSeed([32]byte{n}), Trust: tr, FrameSize: 200, Rand: rand.NewPCG(1, 1),
 		Window: shortWindow, Quiet: shortWindow, Dropped: func(uint32) {}, Packet: p,

@@ -1,0 +1,44 @@
+package broadcast
+
+import "time"
+
+// While a new network secret is handed over, nodes with and without it cannot read each other's
+// frames. On a packet radio only a beacon would show what was missed, a minute or more later.
+
+const (
+	maxAlerts = 8
+	alertLife = time.Minute
+)
+
+// An alert is an urgent message that is sent again if a neighbour gets a new secret soon.
+type alert struct {
+	key Key
+	at  Time
+}
+
+func (e *Engine) noteAlert(now Time, it Item) {
+	if it.Confirm && it.Queue == Urgent && it.Size <= maxRepeated && !e.barred(it.Class) {
+		e.alerts = append(e.alerts[max(0, len(e.alerts)+1-maxAlerts):], alert{it.Key, now})
+	}
+}
+
+// Rekeyed says that a secret has just passed between this node and a neighbour on a packet radio.
+// The urgent messages of the last minute are sent again, and the next beacon comes sooner.
+func (e *Engine) Rekeyed(now Time, with Name) {
+	if n := e.near.get(with); n != nil && n.covered {
+		return
+	}
+	e.active = now
+	e.hasten(now)
+	for _, a := range e.alerts {
+		it, held := e.item(a.key)
+		if !held || now > a.at+alertLife {
+			continue
+		}
+		j := &job{Item: it, targets: []Name{with}, since: now, due: now + e.within(e.timing().window), copies: 1}
+		if queued := e.out.find(a.key); queued != nil {
+			j.targets = append(j.targets, queued.targets...)
+		}
+		e.out.push(j)
+	}
+}
