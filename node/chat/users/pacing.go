@@ -29,7 +29,7 @@ func sendReceipts(ctx context.Context, sessions []*Session) {
 func (s *Service) paceReceipts(ctx context.Context) {
 	sessions := s.unlocked()
 	now := s.cfg.Clock.Elapsed()
-	channel := s.cfg.Channel()
+	channel := s.cfg.ChannelInUse()
 	devices, urgent := 0, false
 	for _, u := range sessions {
 		u.withReceipts(func(rc *receipts.Receipts) {

@@ -89,6 +89,7 @@ func Thinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
 		if nodes > 1 && (out.Nodes == 0 || c.RateBps/uint64(nodes) < out.RateBps/uint64(out.Nodes)) {
 			out = chat.Channel{RateBps: c.RateBps, Nodes: nodes, Mail: c.Airtime["urgent"] + c.Airtime["messages"], BacklogAge: c.BacklogAge}
 			out.Keying = c.Keying
+			out.Packet = c.Packet
 			out.Backlog = c.Backlog
 			out.Overloaded = overloaded(c)
 			out.Load = c.LoadPercent

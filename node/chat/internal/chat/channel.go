@@ -18,6 +18,7 @@ type Channel struct {
 	BacklogAge time.Duration // of the oldest item that waits, of any kind
 	Backlog    int
 	Overloaded bool
+	Packet     bool          // it is a radio without IP
 	Keying     time.Duration // airtime of each frame, however short
 
 	Load, Loss                          int // recent, in per cent
@@ -37,6 +38,18 @@ func (c *Config) OnThinChannel() bool {
 	return c.HasPacketRadio() || c.Channel != nil && c.Channel().Thin()
 }
 
+// ChannelInUse is Channel, unless that is a packet radio that no neighbour needs now.
+func (c *Config) ChannelInUse() Channel {
+	if c.Channel == nil {
+		return Channel{}
+	}
+	thinnest := c.Channel()
+	if thinnest.Packet && c.BesidePacketRadio() {
+		return Channel{}
+	}
+	return thinnest
+}
+
 // SlowestRate returns the rate of the slowest radio that mail to some users is known to cross, or 0.
 func (c *Config) SlowestRate(to []identity.UserID) (rateBps uint64) {
 	if c.SlowestHop != nil {
@@ -46,10 +59,7 @@ func (c *Config) SlowestRate(to []identity.UserID) (rateBps uint64) {
 		}
 		_, rateBps = c.SlowestHop(nodes)
 	}
-	if c.Channel == nil || c.BesidePacketRadio() {
-		return rateBps
-	}
-	own := c.Channel()
+	own := c.ChannelInUse()
 	if own.Thin() && (rateBps == 0 || own.RateBps < rateBps) {
 		return own.RateBps
 	}
