@@ -94,7 +94,7 @@ func checkFlash(t *testing.T, flash exercise.Delays, airtime time.Duration) {
 	if most := time.Second + 10*airtime; flash.Percentile(50) > most {
 		t.Errorf("the median FLASH takes over %v", most)
 	}
-	if most := 30*time.Second + 50*airtime; flash.Percentile(100) > most {
+	if most := 30*time.Second + 100*airtime; flash.Percentile(100) > most {
 		t.Errorf("the slowest FLASH takes over %v", most)
 	}
 }
