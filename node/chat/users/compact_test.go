@@ -138,6 +138,25 @@ func TestReceiptsDoNotWaitForARadioThatNobodyNeeds(t *testing.T) {
 	})
 }
 
+func TestReceiptsAreNotPacedForARadioThatNobodyNeeds(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.plugIn("ABC")
+		q.create(false, "BC")
+		q.meetFor(11 * time.Minute)
+		for _, n := range q.nodes {
+			n.change(func() { n.channel = chat.Channel{RateBps: 1000, Nodes: 3, Packet: true} })
+			n.allOverIP.Store(true)
+		}
+		for range 3 {
+			m := q.says("A", "moving")
+			q.settle()
+			q.readAll("BC")
+			q.meetFor(4 * time.Second)
+			q.one("A").wantState(m.ID, chat.StateRead)
+		}
+	})
+}
+
 func TestARoomOfEightByRadio(t *testing.T) {
 	inSquad(t, 8, func(t *testing.T, q *squad) {
 		q.plugIn("BCDEFGH") // its owner is on a cable
