@@ -171,6 +171,9 @@ func TestFlashIsRepeatedForANodeThatGetsTheNewSecret(t *testing.T) {
 	giver.Rekeyed(w.now, taker.cfg.Self)
 	giver.poll()
 	taker.Rekeyed(w.now, giver.cfg.Self)
+	own, _ := taker.item(keys[1])
+	taker.Reset(w.now, []Item{own}) // the new secret changes all keys
+	taker.beacon = w.now + time.Hour
 	taker.poll()
 	w.await(30*time.Second, keys...)
 }

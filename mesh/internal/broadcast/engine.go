@@ -43,6 +43,7 @@ type Engine struct {
 	beacon   Time // when the digest needs a frame
 	probe    Time // when the rate needs a sample
 	backlog  Time // until when our last frame says that messages wait
+	rekeyed  Time // when a secret last passed to or from a neighbour on a packet radio
 	relieved Time // when feedback about all classes last had room
 	paired   bool // the next frame follows at once
 	echoes   []echo
@@ -69,7 +70,7 @@ type inventory struct {
 // New returns an engine without items.
 func New(now Time, c Config) *Engine {
 	e := &Engine{
-		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now,
+		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now, rekeyed: -never,
 		meter: newMeter(c.Rate, c.Overhead, c.FrameSize), pacer: pacer{share: maxShare}, near: neighbours{due: never},
 		talk: newTalker(), calls: callMeter{since: -never},
 	}
@@ -96,6 +97,7 @@ func (e *Engine) Reset(now Time, items []Item) {
 		e.hold(now, it)
 	}
 	e.requeue(now, items)
+	e.repeatAlarms(now, items)
 	e.beacon = now + e.within(e.timing().window)
 	if e.cfg.Packet != nil {
 		e.active, e.beacon = now, now+3*e.Window()+e.within(4*e.Window())

@@ -22,13 +22,26 @@ func (e *Engine) noteAlert(now Time, it Item) {
 	}
 }
 
+// repeatAlarms follows a Reset. A new secret also changes the keys of all items, so its taker has
+// just lost the repetitions that Rekeyed had planned.
+func (e *Engine) repeatAlarms(now Time, items []Item) {
+	if now > e.rekeyed+alertLife {
+		return
+	}
+	for _, it := range items {
+		if it.alarming() && it.Size <= maxRepeated && !e.barred(it.Class) && len(e.out.jobs) < maxAlerts {
+			e.out.push(&job{Item: it, targets: []Name{anybody}, since: now, due: now + e.within(e.timing().window), copies: 2})
+		}
+	}
+}
+
 // Rekeyed says that a secret has just passed between this node and a neighbour on a packet radio.
 // The urgent messages of the last minute are sent again, and the next beacon comes sooner.
 func (e *Engine) Rekeyed(now Time, with Name) {
 	if n := e.near.get(with); n != nil && n.covered {
 		return
 	}
-	e.active = now
+	e.active, e.rekeyed = now, now
 	e.hasten(now)
 	for _, a := range e.alerts {
 		it, held := e.item(a.key)
