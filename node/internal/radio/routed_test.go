@@ -274,7 +274,6 @@ func TestCopiesWaitForTheTurnsOfOthers(t *testing.T) {
 	}
 }
 
-
 func TestFastRoutedPathsKeepLinks(t *testing.T) {
 	uplink := func(from int, _ netip.Addr) uint64 { return []uint64{50e6, 800_000, 800_000, 800_000}[from] }
 	for name, c := range map[string]struct {
