@@ -24,6 +24,7 @@ type handover struct {
 const (
 	publicKeySize  = 65
 	requestRepeats = 3
+	fewSessions    = 3 // whose offers need little time to avoid each other
 )
 
 func kem() hpke.KEM { return hpke.DHKEM(ecdh.P256()) }
@@ -35,6 +36,9 @@ func grantInfo(giver, taker sessionID) []byte {
 // offerNewer tells the nodes that use a key that there is a newer one.
 func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
 	p := plan{kind: kindNewer, key: under, due: now + e.cfg.Window() + 2*e.jitter(), body: e.keys[0].mark[:]}
+	if e.cfg.Packet != nil && len(e.sessions) <= fewSessions {
+		p.due = now + e.jitter()
+	}
 	if !slices.ContainsFunc(e.plans, p.same) && e.handover.offers.Allow(now, 4*e.period(), 6) {
 		e.plan(p)
 	}
@@ -96,7 +100,7 @@ func (e *Endpoint) requestDelay() time.Duration {
 	if e.cfg.Packet == nil {
 		return 3 * e.jitter()
 	}
-	return time.Duration(min(max(3*len(e.sessions)/2, 2), 9)) * e.jitter()
+	return time.Duration(min(max(len(e.sessions)*len(e.sessions)/5, 1), 9)) * e.jitter()
 }
 
 func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, request []byte) error {
