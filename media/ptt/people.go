@@ -33,7 +33,7 @@ func (n *net) handleReach(ways []cascade.Way) {
 	for id, o := range n.nodes {
 		switch {
 		case before[id] != nil:
-		case o.far():
+		case n.inCrowd(o):
 			farNewcomer = true
 		default:
 			n.requestResync(o)
@@ -53,6 +53,10 @@ func (n *net) handleReach(ways []cascade.Way) {
 
 // onlySlowRoutes reports whether there are other listeners, but none that live speech can reach.
 func (n *net) onlySlowRoutes() bool { return n.partial && len(n.nodes) == 0 && len(n.pages) == 1 }
+
+// inCrowd reports whether a node is on a slow route and not the only one. One announcement for
+// all then costs less than an exchange with each. With one node it would only add a delay.
+func (n *net) inCrowd(o *node) bool { return o.far() && len(n.nodes) > 1 }
 
 func (n *net) announceWindow() time.Duration {
 	return min(time.Duration(max(len(n.nodes)-1, 0))*announceSlot, maxAnnounceWindow)
@@ -124,7 +128,7 @@ func (n *net) requestResync(nodes ...*node) {
 // answerResync answers a node's request for the local state. It is rate-limited.
 func (n *net) answerResync(o *node) {
 	switch {
-	case o.far():
+	case n.inCrowd(o):
 		n.announceSoon()
 	case time.Since(o.answered) >= resyncMin/2:
 		o.answered = time.Now()
