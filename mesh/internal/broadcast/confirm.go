@@ -65,6 +65,7 @@ type answer struct {
 type confirmations struct {
 	open    []*followUp // the oldest first
 	answers []answer
+	yield   Time // until when less urgent content gives way
 }
 
 // silence is a neighbour's record of not confirming.
@@ -102,7 +103,7 @@ func (c *confirmations) add(f *followUp) {
 // the neighbours that there are by then.
 func (e *Engine) follow(now Time, it Item, targets []Name) {
 	if it.Confirm && it.Queue == Urgent && !slices.Contains(targets, anybody) {
-		e.confirms.add(&followUp{Item: it, waiting: slices.Clone(targets), due: now + e.attemptPause(0)})
+		e.confirms.add(&followUp{Item: it, waiting: slices.Clone(targets), due: now + e.attemptPause(now, 0)})
 	}
 }
 
@@ -149,8 +150,33 @@ func (e *Engine) confirmedBy(n *neighbour, match func(Key) bool) {
 }
 
 // attemptPause is the wait after so many attempts. The first allows for the readers' receipts.
-// Only a short queue counts, because its estimate stays high once nothing is heard.
-func (e *Engine) attemptPause(attempts int) time.Duration {
+// Behind a backlog, attempts that came sooner than their answers would fill this node's radio with
+// copies and probes, and the next urgent message would wait for them.
+func (e *Engine) attemptPause(now Time, attempts int) time.Duration {
+	pause := e.quietAttemptPause(attempts)
+	if e.backlogged(now) && attempts > 0 {
+		t := e.timing()
+		return max(pause, t.rtt+t.window)
+	}
+	return pause
+}
+
+// backlogged reports whether frames wait in the radios while a node has more to send.
+// The queueing delay alone does not show that: its estimate stays high once nothing is heard.
+func (e *Engine) backlogged(now Time) bool {
+	sending := func(n *neighbour) bool { return now < n.busyUntil(Classes) }
+	return e.meter.queue > e.timing().frame && slices.ContainsFunc(e.near.all, sending)
+}
+
+// yieldToUrgent pauses a backlog for a round trip, so that the repair and confirmation of an
+// urgent message find the radios empty.
+func (e *Engine) yieldToUrgent(now Time) {
+	if e.backlogged(now) {
+		e.confirms.yield = now + e.timing().rtt
+	}
+}
+
+func (e *Engine) quietAttemptPause(attempts int) time.Duration {
 	t := e.timingWithin(e.timing().frame / 2)
 	switch {
 	case attempts == 0 && e.meter.rate < slowRate:
@@ -224,7 +250,7 @@ func (e *Engine) nextAttempt(now Time) (first *followUp, at Time) {
 		switch {
 		case f.due == never:
 		case e.out.find(f.Key) != nil: // the wait begins when it has left
-			f.due = max(f.due, now+e.attemptPause(min(f.attempts, 1)))
+			f.due = max(f.due, now+e.attemptPause(now, min(f.attempts, 1)))
 		case f.due > now:
 		case !f.missing && len(e.awaited(now, f)) == 0, !f.forced && !e.out.hasSent(f.Key): // another holder has sent it in our place
 			f.due = never
@@ -263,7 +289,7 @@ func (e *Engine) fillAttempt(now Time, b *builder, f *followUp) {
 	}
 	e.chargeAttempt(now, answerSize, 1+len(question.words))
 	f.attempts++
-	f.due, f.content = now+e.attemptPause(f.attempts), nil
+	f.due, f.content = now+e.attemptPause(now, f.attempts), nil
 	f.missing = f.missing && !e.redundant.Missing
 	if f.over() {
 		f.due, f.forced = never, false
@@ -302,6 +328,7 @@ func (e *Engine) backOff(now Time, names []Name) {
 // onConfirm takes a question. It also says that its sender holds the message.
 func (e *Engine) onConfirm(now Time, n *neighbour, r *record, redundant bool) {
 	e.onHave(now, n, r.key, Urgent)
+	e.yieldToUrgent(now)
 	c, t := &e.confirms, e.timing()
 	if !slices.Contains(r.words, uint32(e.cfg.Self)) || len(c.answers) == maxAnswers || !n.silence.answers.Allow(now, e.Window(), 16) {
 		return

@@ -195,3 +195,42 @@ func TestFlashIsRepairedOnAPacketRadioAfterTheFasterPathFails(t *testing.T) {
 		w.await(5*time.Minute, keys...)
 	}
 }
+
+// reunitedUnit is two halves of a unit that have just met, each with a backlog for the other.
+func reunitedUnit(t *testing.T, seed uint64) *world {
+	w := newWorld(t, radio{nodes: 6, bps: 19200, loss: .1}, seed)
+	w.apart = func(a, b int) bool { return a/3 != b/3 }
+	for i := range 600 {
+		w.all[i%6].write(Mail, 270)
+	}
+	w.run(10 * time.Minute)
+	w.apart = nil
+	w.run(20 * time.Second)
+	return w
+}
+
+func TestFlashPassesABacklog(t *testing.T) {
+	for seed := range uint64(3) {
+		w := reunitedUnit(t, seed)
+		for range 8 {
+			took := w.await(10*time.Second, w.all[1].writeFlash(flashSize))
+			w.run(10*time.Second - took)
+		}
+	}
+}
+
+func TestAttemptsWaitForTheQueueOfABacklog(t *testing.T) {
+	w := settledUnit(t, 0, 1)
+	s := w.all[0]
+	s.meter.queue = 2 * time.Second
+	if got := s.attemptPause(w.now, 1); got >= s.meter.queue {
+		t.Errorf("pause while nobody sends = %v, want less than the old queue of %v", got, s.meter.queue)
+	}
+	for _, class := range []Class{Mail, File} {
+		s.near.all[0].busy = [Classes]Time{}
+		s.near.all[0].busy[class] = w.now + time.Second
+		if got, least := s.attemptPause(w.now, 1), 2*s.meter.queue; got < least {
+			t.Errorf("pause behind class %d = %v, want at least %v", class, got, least)
+		}
+	}
+}

@@ -145,6 +145,9 @@ func (e *Engine) Add(now Time, it Item) {
 		return
 	}
 	e.active = now
+	if it.Confirm && it.Queue == Urgent {
+		e.yieldToUrgent(now)
+	}
 	// Whoever is there after a hold, or has been switched on and not been heard yet.
 	if e.gate.held && it.Own && it.Class <= Mail || len(e.near.all) == 0 && it.alarming() {
 		e.push(now, it, []Name{anybody}, 0)
@@ -191,6 +194,8 @@ func (e *Engine) copies(now Time, class Class, targets int) int {
 	loss, crowded := e.meter.lossPercent(), e.meter.queue > 3*e.timing().frame
 	switch {
 	case class <= Mail && loss >= 18 && !crowded:
+		return 2
+	case class == Urgent && loss >= 5 && e.backlogged(now): // a repair would take many seconds
 		return 2
 	case class == Urgent:
 		return 1

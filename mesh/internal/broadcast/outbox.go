@@ -23,6 +23,7 @@ type job struct {
 	ready   Time // from then on it may ride on any frame
 	due     Time // from then on it causes one
 	copies  int  // to follow, if it fits one frame
+	parity  int  // symbols to send beyond each block, if it does not
 	need    [maxBlocks]int
 
 	requeued  bool // after a reset, so it may have been sent before
@@ -41,6 +42,12 @@ func (j *job) needAll() {
 	for b := range j.need {
 		j.need[b] = allSymbols
 	}
+}
+
+// mostSymbols limits what is sent of one block of a body.
+func (j *job) mostSymbols(size, block int) int {
+	n := symbolsOf(size, block)
+	return n + min(n, j.parity)
 }
 
 func (j *job) before(o *job) int {
@@ -256,7 +263,7 @@ func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duratio
 		return true
 	}
 	for block := range j.need {
-		j.need[block] = min(j.need[block], symbolsOf(len(c.Body), block))
+		j.need[block] = min(j.need[block], j.mostSymbols(len(c.Body), block))
 		if n := min(j.need[block], (b.room()-symbolsHead-len(c.Note))/symbolSize); n > 0 {
 			b.add(record{
 				kind: kindSymbols, class: j.Class, key: j.Key, note: c.Note, size: len(c.Body),

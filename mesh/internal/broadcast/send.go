@@ -123,6 +123,9 @@ func (e *Engine) dataDue(now Time) Time {
 		rivals := 0
 		senders := 0
 		yield := Time(0)
+		if class > Urgent {
+			yield = e.confirms.yield
+		}
 		for _, n := range e.near.all {
 			yield = max(yield, n.busyUntil(class))
 			if now < n.busy[class] {
