@@ -234,3 +234,14 @@ func TestAttemptsWaitForTheQueueOfABacklog(t *testing.T) {
 		}
 	}
 }
+
+// The author's neighbour on Wi-Fi sends the message first, and the node that has left misses it.
+func TestACopyFromACoveredNeighbourDoesNotEndTheAuthorsRepetitions(t *testing.T) {
+	w := newBand(t, band{nodes: 3, lora: air.ShortFast, duty: 1000}, 1)
+	w.run(10 * time.Minute)
+	author, beside := w.all[0], w.all[1]
+	author.Cover(w.now, func(n Name) bool { return n == beside.cfg.Self })
+	key := author.writeFlash(textSize)
+	author.onBundle(w.now, author.near.get(beside.cfg.Self), &record{kind: kindBundle, class: Urgent, key: key})
+	w.await(2*time.Second, key)
+}

@@ -102,6 +102,9 @@ func (e *Engine) dispatchPacket(now Time, n *neighbour, r *record) {
 // onBundle takes a bundle that fits one frame. If it comes again from the same sender, that
 // has missed the answer.
 func (e *Engine) onBundle(now Time, n *neighbour, r *record) {
+	if j := e.out.find(r.key); j != nil && j.alert() && n.covered && e.budget.cheap() {
+		return // it came to n by the faster path, and n does not repeat it if it is lost
+	}
 	e.out.acknowledged(r.key, n.name)
 	it, held := e.item(r.key)
 	switch {
