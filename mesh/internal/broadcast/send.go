@@ -71,6 +71,9 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if e.Alerting() && e.timing().frame > slowFrame { // the radio may drop the second frame of a pair
 		e.paired = false
 	}
+	if e.backlogged(now) { // queued frames show the rate too, and a pair would delay what is urgent
+		e.paired = false
+	}
 	return e.finish(now, b, 0), now
 }
 
@@ -138,9 +141,10 @@ func (e *Engine) dataDue(now Time) Time {
 		ready[class] = e.pacer.ready(class, rivals, yield, 4+4*senders)
 	}
 	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
+	backlogged := e.backlogged(now)
 	for _, j := range e.out.jobs {
 		at = min(at, max(e.dueBesideLive(j), ready[j.Queue]))
-		if j.express() {
+		if old := backlogged && j.asker != 0 && j.Queue > Urgent; j.express() && !old {
 			at = min(at, max(j.due, express))
 		}
 	}
