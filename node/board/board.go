@@ -17,6 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/node/internal/layout"
+	"outrider/node/internal/storagekey"
 	"outrider/store/keep"
 )
 
@@ -32,7 +34,8 @@ const (
 // left in place by a restore.
 func isMachineLocal(name string) bool {
 	return name == lockName || name == placeName || name == markName || name == backupsName || name == "maps" || name == "setup" || name == "wifi" || name == "outrider.sock" || strings.HasPrefix(name, asideName) ||
-		strings.HasPrefix(name, spoolPattern) || strings.HasPrefix(name, stagePattern) || strings.HasSuffix(name, ".new")
+		strings.HasPrefix(name, spoolPattern) || strings.HasPrefix(name, stagePattern) || strings.HasSuffix(name, ".new") ||
+		name == layout.Unlock || name == layout.Encrypting || strings.TrimSuffix(name, keep.Ext) == layout.KeyCopy
 }
 
 // A restoreMark records that a data directory was restored from a backup or copy.
@@ -75,8 +78,8 @@ var hardwareIDFiles = []string{"/proc/device-tree/serial-number", "/sys/block/mm
 // inode and creation time, and the hardware's IDs.
 func locationID(dir string) (string, error) {
 	var st unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, filepath.Join(dir, lockName), 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
-		return "", fmt.Errorf("look at %s: %w", filepath.Join(dir, lockName), err)
+	if err := unix.Statx(unix.AT_FDCWD, layout.Path(dir, lockName), 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
+		return "", fmt.Errorf("look at %s: %w", layout.Path(dir, lockName), err)
 	}
 	at := []string{fmt.Sprintf("file %d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec)}
 	for _, name := range hardwareIDFiles {
@@ -124,7 +127,7 @@ var ErrInUse = errors.New("a node is running on this data directory")
 
 // lock takes the data directory's lock, as a node does.
 func lock(dir string) (*os.File, error) {
-	f, err := keep.CreateLocked(filepath.Join(dir, lockName), 0o640, keep.Try)
+	f, err := keep.CreateLocked(layout.Path(dir, lockName), 0o640, keep.Try)
 	if errors.Is(err, keep.ErrLocked) {
 		return nil, fmt.Errorf("board: %s: %w", dir, ErrInUse)
 	}
@@ -136,14 +139,19 @@ func lock(dir string) (*os.File, error) {
 
 // contents returns the sorted entries of a data directory that move with the node.
 func contents(dir string) ([]string, error) {
-	list, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, fmt.Errorf("board: %w", err)
+	if storagekey.Locked(dir) {
+		return nil, fmt.Errorf("board: %w", storagekey.ErrLocked)
 	}
 	var names []string
-	for _, e := range list {
-		if !isMachineLocal(e.Name()) {
-			names = append(names, e.Name())
+	for _, part := range slices.Compact([]string{layout.Root(dir), layout.Data(dir)}) {
+		list, err := os.ReadDir(part)
+		if err != nil {
+			return nil, fmt.Errorf("board: %w", err)
+		}
+		for _, e := range list {
+			if name := e.Name(); !isMachineLocal(name) && layout.Path(dir, name) == filepath.Join(part, name) {
+				names = append(names, name)
+			}
 		}
 	}
 	slices.Sort(names)

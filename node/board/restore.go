@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/node/internal/layout"
 	"outrider/offline/backup"
 	"outrider/store/keep"
 )
@@ -103,6 +104,7 @@ func Restore(ctx context.Context, r Restoring) (res Result, err error) {
 		return res, err
 	}
 	defer held.Close()
+	r.Dir = layout.Data(r.Dir)
 	old, err := r.prepareDir()
 	if err != nil {
 		return res, err
@@ -170,11 +172,27 @@ func (r Restoring) moveAside(old []string) (string, error) {
 	// Move the state file first: from then on the directory holds no node.
 	slices.SortStableFunc(old, func(a, b string) int { return strings.Compare(stateFirstKey(a), stateFirstKey(b)) })
 	for _, name := range old {
-		if err := os.Rename(filepath.Join(r.Dir, name), filepath.Join(to, name)); err != nil {
+		if err := r.move(layout.Path(r.Dir, name), filepath.Join(to, name)); err != nil {
 			return to, fmt.Errorf("board: %w", err)
 		}
 	}
 	return to, errors.Join(keep.SyncDir(to), keep.SyncDir(r.Dir))
+}
+
+// move renames an entry. One that enters or leaves a storage lock is copied, because a file
+// cannot change whether it is encrypted.
+func (r Restoring) move(from, to string) error {
+	if !layout.HasLock(r.Dir) || !layout.Outside(filepath.Base(from)) {
+		return os.Rename(from, to)
+	}
+	data, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	if err := keep.ReplaceMode(to, data, 0o640); err != nil {
+		return err
+	}
+	return os.Remove(from)
 }
 
 // stateFirstKey is a sort key that puts the state file before all other names.
@@ -201,14 +219,14 @@ func (r Restoring) install(stage string, info backup.Info) (settings bool, err e
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return strings.Compare(stateFirstKey(b), stateFirstKey(a)) })
 	for _, name := range names {
-		to := filepath.Join(r.Dir, name)
+		to := layout.Path(r.Dir, name)
 		if name == settingsName {
 			if _, err := os.Lstat(to); err == nil {
 				settings = true
 				continue
 			}
 		}
-		if err := os.Rename(filepath.Join(stage, name), to); err != nil {
+		if err := r.move(filepath.Join(stage, name), to); err != nil {
 			return settings, fmt.Errorf("board: %w", err)
 		}
 	}

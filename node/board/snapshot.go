@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/node/internal/layout"
 	"outrider/node/internal/sleep"
 	"outrider/offline/backup"
 )
@@ -82,6 +83,7 @@ func (l *dirScan) close() {
 
 // snapshot returns a consistent view of a data directory. It repeats both passes until they agree.
 func snapshot(ctx context.Context, dir string) (*dirScan, error) {
+	dir = layout.Data(dir)
 	for limit := time.Now().Add(snapshotTimeout); ; {
 		l, err := firstPass(dir)
 		if err != nil {
@@ -135,7 +137,7 @@ func (l *dirScan) read() error {
 		out.Reset(l.spool)
 	}
 	for _, name := range names {
-		err := filepath.WalkDir(filepath.Join(l.dir, name), func(path string, d fs.DirEntry, err error) error {
+		err := filepath.WalkDir(layout.Path(l.dir, name), func(path string, d fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil // deleted during the walk; the second pass will differ
 			}
@@ -169,6 +171,7 @@ func (l *dirScan) readPart(path string, d fs.DirEntry, out io.Writer, spoolOffse
 	if err != nil {
 		return nil, err
 	}
+	rel = strings.TrimPrefix(rel, "../") // the entries outside a storage lock
 	info, err := d.Info()
 	if err != nil || !d.IsDir() && !info.Mode().IsRegular() {
 		return nil, err

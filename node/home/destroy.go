@@ -18,6 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/board"
+	"outrider/node/internal/layout"
+	"outrider/node/internal/storagekey"
 	"outrider/store/keep"
 )
 
@@ -44,7 +46,7 @@ type Order struct {
 // overwrites every file that may hold a key, and then removes the node's other files. It needs
 // no password and no free disk space, and works on corrupt files.
 func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
-	begin, dir := time.Now(), o.Dir
+	begin, dir := time.Now(), layout.Root(o.Dir)
 	root, err := os.OpenRoot(dir) // symbolic links cannot lead out of the root
 	if err != nil {
 		return d, fmt.Errorf("home: destroy: %w", err)
@@ -57,23 +59,34 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 		mode int
 		pid  int
 	}{{guardLock, os.O_RDONLY, 0}, {"lock", os.O_RDWR, o.Node}} {
-		lock, killed, err := killLockHolders(ctx, filepath.Join(dir, held.name), held.mode, held.pid)
+		lock, killed, err := killLockHolders(ctx, layout.Path(dir, held.name), held.mode, held.pid)
 		if err != nil {
 			d.Left = append(d.Left, err.Error())
 		}
 		defer lock.Close()
+		if held.name == guardLock && layout.HasLock(dir) {
+			lock.Close() // an open directory would keep the storage key in the kernel
+		}
 		d.Killed = append(d.Killed, killed...)
 	}
 	var left []string
-	backups := board.Backups(dir)
+	backups := board.Backups(layout.Data(dir))
+	d.Left = append(d.Left, destroyStorageKey(root, dir)...)
 	own, others := classifyEntries(root, dir, o.Files)
-	files, unread := keyFiles(root, own)
+	readable := own
+	if storagekey.Locked(dir) { // its files can be removed, but not opened
+		readable = slices.DeleteFunc(slices.Clone(own), func(name string) bool { return name == layout.Encrypted })
+	}
+	files, unread := keyFiles(root, readable)
 	d.Others = others
 	d.Left = append(d.Left, unread...)
 	d.Left = append(d.Left, wipeAll(root, files)...)
 	d.Left = append(d.Left, wipeOutside(dir, o.Files)...)
 	d.Backups, d.Away, left = board.SpoilBackups(backups)
 	d.Left = append(d.Left, left...)
+	if err := closeStorage(dir); err != nil {
+		d.Left = append(d.Left, err.Error())
+	}
 	d.Keys = time.Since(begin)
 	o.Told(d)
 	err = nil
@@ -86,15 +99,37 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	return d, nil
 }
 
+// destroyStorageKey wipes the storage key's slots, and the secret in its TPM or on its USB key.
+// From then on a power cut leaves nothing readable. It returns the errors.
+func destroyStorageKey(root *os.Root, dir string) (failures []string) {
+	eraseDevice := storagekey.DeviceEraser(dir)
+	files, failures := keyFiles(root, []string{layout.Unlock})
+	failures = append(failures, wipeAll(root, files)...)
+	if err := eraseDevice(); err != nil {
+		failures = append(failures, err.Error())
+	}
+	return failures
+}
+
+// closeStorage takes the storage key from the kernel. A killed process may still be closing its files.
+func closeStorage(dir string) error {
+	for deadline := time.Now().Add(killTimeout); ; time.Sleep(10 * time.Millisecond) {
+		if err := storagekey.Close(dir); err == nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
 // ownNames lists the entries that a node creates in its data directory, without the suffixes of
 // redundant copies and temporary files. ownPrefixes lists the name prefixes of the entries that
-// restore and backup leave behind.
+// interrupted commands leave behind. The operator may keep other files there, which are spared.
+// TestDestroyKnowsEveryEntry finds names that are missing.
 var (
 	ownNames = []string{
 		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", "lockouts", guardLock, "outrider.toml", "outrider.sock",
-		"activity", "archivers", "radios", "silence",
+		"activity", "archivers", "radios", "silence", "policy-history", layout.Encrypted, layout.Encrypting, layout.Unlock,
 	}
-	ownPrefixes = []string{"replaced-", "restore.part-", "backup.part-"}
+	ownPrefixes = []string{"replaced-", "restore.part-", "backup.part-", ".upload-", "doctor-"}
 )
 
 // classifyEntries splits the entries of a data directory into the node's own and all others.
@@ -114,7 +149,7 @@ func classifyEntries(root *os.Root, dir string, files []string) (own, others []s
 		}
 	}
 	for _, file := range files { // key files in subdirectories
-		if in, err := filepath.Rel(dir, file); err == nil && filepath.IsLocal(in) && strings.Contains(in, "/") {
+		if in, err := filepath.Rel(dir, file); err == nil && filepath.IsLocal(in) && strings.Contains(in, "/") && !strings.HasPrefix(in, layout.Encrypted+"/") {
 			own = append(own, in)
 		}
 	}
@@ -128,7 +163,7 @@ const lastExt = ".last" // suffix of a file that is about to be overwritten (kee
 // quarantined copies of these. Such data is removed without being overwritten.
 func isBulkData(name string) bool {
 	base := filepath.Base(name)
-	return base == "db" || base == "spool" || base == "uploads" || base == "pages" || base == "pages.copy" || strings.Contains(base, "+db+") || strings.Contains(base, "+vault+pages")
+	return base == layout.Encrypting || base == "db" || base == "spool" || base == "uploads" || base == "pages" || base == "pages.copy" || strings.Contains(base, "+db+") || strings.Contains(base, "+vault+pages")
 }
 
 // wipeOrder lists the file names to overwrite first, in case power fails meanwhile: the vaults'

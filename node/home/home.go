@@ -29,6 +29,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/layout"
+	"outrider/node/internal/storagekey"
 	"outrider/store/keep"
 )
 
@@ -63,7 +65,8 @@ var (
 //	page-ca      the key of the web app's CA, encrypted with the node's key
 //	damaged/     the quarantine: copies of corrupt files from before their repair
 //
-// Irreplaceable files are stored twice: see store/keep.
+// Irreplaceable files are stored twice: see store/keep. With a storage lock most entries are in
+// a subdirectory, which Dir, Path and Place account for.
 type Home struct {
 	dir   string
 	open  *os.File // the directory itself
@@ -71,6 +74,8 @@ type Home struct {
 	lock  *os.File
 	key   identity.PrivateKey
 	shelf *keep.Shelf // the quarantine
+
+	encrypted bool // there is a storage lock: dir and place are a subdirectory of open
 
 	// Accounts manages the files of the users hosted on this node.
 	Accounts *Accounts
@@ -121,6 +126,10 @@ func (h *Home) create() (err error) {
 // Find returns nil if dir holds a node, without opening it. Otherwise it returns
 // ErrNotInitialised, or ErrStateLost if dir has data that a new node would make unusable.
 func Find(dir string) error {
+	if storagekey.Locked(dir) {
+		return nil
+	}
+	dir = layout.Data(dir)
 	path := filepath.Join(dir, "state")
 	_, err := os.Stat(path)
 	if !errors.Is(err, fs.ErrNotExist) || keep.Exists(path) {
@@ -153,6 +162,10 @@ func Open(dir string) (*Home, error) {
 
 // lockHome locks dir and returns a Home whose state is not loaded yet.
 func lockHome(dir string) (*Home, error) {
+	dir = layout.Root(dir)
+	if storagekey.Locked(dir) {
+		return nil, fmt.Errorf("home: open %s: %w", dir, storagekey.ErrLocked)
+	}
 	f, err := keep.CreateLocked(filepath.Join(dir, "lock"), 0o640, keep.Try)
 	if errors.Is(err, keep.ErrLocked) {
 		if err = ErrAtWork; socketAnswers(dir) {
@@ -167,6 +180,11 @@ func lockHome(dir string) (*Home, error) {
 	if h.open, h.place, err = pinDir(dir); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("home: open %s: %v", dir, err)
+	}
+	if layout.HasLock(dir) {
+		h.encrypted = true
+		h.dir = filepath.Join(dir, layout.Encrypted)
+		h.place = filepath.Join(h.place, layout.Encrypted)
 	}
 	h.shelf = shelfOf(h.place)
 	h.Accounts = newAccounts(h.Place("users"), h.shelf, h)
@@ -226,7 +244,7 @@ func (h *Home) Act() (done func()) {
 // Path returns the path of an entry in the data directory, for users and other programs. To
 // access the entry from this process, use Place.
 func (h *Home) Path(elem ...string) string {
-	return filepath.Join(append([]string{h.dir}, elem...)...)
+	return h.join(h.dir, elem)
 }
 
 func (h *Home) load() error {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/layout"
+	"outrider/node/internal/storagekey"
 	"outrider/store/keep"
 )
 
@@ -30,6 +32,10 @@ type Glance struct {
 // Look inspects a data directory without changing it, even while a node runs there. otherFiles
 // lists the files that other packages store there with a redundant copy; Look checks those too.
 func Look(dir string, otherFiles Files) (g Glance) {
+	if storagekey.Locked(dir) {
+		return Glance{Unread: true}
+	}
+	dir = layout.Data(dir)
 	path := filepath.Join(dir, "state")
 	raw, _, err := keep.Look(path, checkState)
 	switch {
@@ -85,7 +91,7 @@ func Spoilt(path string, check func([]byte) error) string {
 
 // Locked reports whether a process holds the data directory's lock.
 func Locked(dir string) bool {
-	f, err := keep.OpenLocked(filepath.Join(dir, "lock"), keep.TryShared)
+	f, err := keep.OpenLocked(layout.Path(dir, "lock"), keep.TryShared)
 	if err == nil {
 		f.Close()
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/node/internal/layout"
 )
 
 // A data directory can be moved away and replaced by a copy while a process still runs on it.
@@ -31,7 +33,15 @@ func pinDir(dir string) (f *os.File, place string, err error) {
 // Place returns the path by which this process must access an entry in the data directory. It
 // is valid until Close.
 func (h *Home) Place(elem ...string) string {
-	return filepath.Join(append([]string{h.place}, elem...)...)
+	return h.join(h.place, elem)
+}
+
+// join returns the path of an entry, given h.dir or h.place.
+func (h *Home) join(dir string, elem []string) string {
+	if h.encrypted && len(elem) > 0 && layout.Outside(elem[0]) {
+		dir = filepath.Dir(dir)
+	}
+	return filepath.Join(append([]string{dir}, elem...)...)
 }
 
 // Named makes an error readable: it replaces the /proc paths that Place returns with the data

@@ -2,11 +2,11 @@ package home
 
 import (
 	"os"
-	"path/filepath"
 	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/board"
+	"outrider/node/internal/layout"
 )
 
 // Restored returns when the data directory was restored from a backup or copy, or zero if it
@@ -23,7 +23,7 @@ func (h *Home) Restored() time.Time {
 // NameOf returns the node's ID and its network's name, without locking the data directory. Both
 // are empty if the state file cannot be read.
 func NameOf(dir string) (id, network string) {
-	raw, err := os.ReadFile(filepath.Join(dir, "state"))
+	raw, err := os.ReadFile(layout.Path(dir, "state"))
 	var s state
 	if err != nil || identity.Unmarshal(raw, &s) != nil {
 		return "", ""
