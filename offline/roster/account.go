@@ -68,6 +68,9 @@ func (o *object) parseStatement() error {
 	o.signer = identity.KeyID(w.Signer)
 	o.number = w.Number
 	o.value = w.Value
+	if o.Kind == kindErase {
+		o.order = o.body
+	}
 	o.subject = slices.Concat(w.User, w.Signer)
 	return nil
 }

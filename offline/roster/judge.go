@@ -129,7 +129,7 @@ func (r *Roster) chainFor(o *object) (identity.Chain, error) {
 			return c, nil
 		}
 		return r.carriedSigner(o, func(c identity.Certificate) bool { return c.DeviceID() == o.prekey.Device }, onDevice(o.prekey.Device))
-	case KindProfile, KindSignOut, KindSuspension, KindSignOn, KindRevocation, KindConfig:
+	case KindProfile, KindSignOut, KindSuspension, KindSignOn, kindErase, KindRevocation, KindConfig:
 		if c := r.state.signerChain(o.signer, func(key identity.PublicKey) bool { return o.signedBy(r.root.ID(), key) }); c != nil {
 			return c, nil
 		}
@@ -265,6 +265,8 @@ func (r *Roster) checkBody(o *object, chain identity.Chain) error {
 		allowed = signer.Class == identity.ClassDevice && signer.UserID() == identity.UserID(o.subject)
 	case KindSignOut, KindSuspension:
 		allowed = maySignOut(signer)
+	case kindErase:
+		allowed = mayOrderErase(signer)
 	case KindRevocation:
 		allowed = mayRevoke(signer, o.revoked)
 	case KindConfig:
@@ -292,7 +294,7 @@ func (o *object) signedBy(network identity.NetworkID, key identity.PublicKey) bo
 		return o.prekey.Verify(network, key)
 	case KindProfile:
 		return verifyBody(network, identity.DomainProfile, o.profile.signed, o.profile.sig, key)
-	case KindSignOut, KindSuspension, KindSignOn:
+	case KindSignOut, KindSuspension, KindSignOn, kindErase:
 		return o.signOutBy(network, key)
 	case KindRevocation:
 		return verifyBody(network, identity.DomainRevocation, o.revoked.signed, o.revoked.sig, key)

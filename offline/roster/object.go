@@ -31,7 +31,9 @@ const (
 )
 
 // Urgent tells the kinds that go before all mail.
-func (k Kind) Urgent() bool { return k == KindRevocation || k == KindConfig || k == KindRemoval }
+func (k Kind) Urgent() bool {
+	return k == KindRevocation || k == KindConfig || k == KindRemoval || k == kindErase
+}
 
 var certificateKinds = map[identity.Class]Kind{
 	identity.ClassAdmin: KindAdmin, identity.ClassDelegate: KindDelegate, identity.ClassUser: KindUser,
@@ -117,7 +119,8 @@ type object struct {
 	spared  map[identity.PublicKey]bool // keys with an id in revoked that it does not mean
 	config  identity.SignedConfig
 	removal *removal
-	value   int64 // of a statement about an account
+	value   int64  // of a statement about an account
+	order   []byte // the body of an order to erase, which is passed on to its node
 
 	chain      identity.Chain // of the signer, or of cert itself; set once authenticated
 	proof      identity.Chain // of a renewal: who admitted its holder first
@@ -161,7 +164,7 @@ func (o *object) parseBody() (err error) {
 		o.number, o.signer, o.holder = o.profile.number, o.profile.signer, o.profile.user
 	case o.Kind == KindSignOut:
 		err = o.parseSignOut()
-	case o.Kind == KindSuspension || o.Kind == KindSignOn:
+	case o.Kind == KindSuspension || o.Kind == KindSignOn || o.Kind == kindErase:
 		err = o.parseStatement()
 	case o.Kind == KindRevocation:
 		o.revoked, err = parseRevocation(o.body)

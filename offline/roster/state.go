@@ -162,7 +162,7 @@ func (s *state) index(o *object) {
 		s.lastResort[o.prekey.Device] = o
 	case KindProfile:
 		s.profiles[o.holder] = append(s.profiles[o.holder], o)
-	case KindSuspension, KindSignOn:
+	case KindSuspension, KindSignOn, kindErase:
 		user := identity.UserID(o.subject)
 		s.statements[user] = append(s.statements[user], o)
 	case KindRemoval:
@@ -183,7 +183,7 @@ func (s *state) drop(old *object) {
 		s.nodes[old.cert.NodeID()] = slices.DeleteFunc(s.nodes[old.cert.NodeID()], is)
 	case KindProfile:
 		s.profiles[old.holder] = slices.DeleteFunc(s.profiles[old.holder], is)
-	case KindSuspension, KindSignOn:
+	case KindSuspension, KindSignOn, kindErase:
 		user := identity.UserID(old.subject)
 		s.statements[user] = slices.DeleteFunc(s.statements[user], is)
 	}

@@ -134,6 +134,7 @@ func (c *conn) answerHello(ctx context.Context, s stream) error {
 		return fmt.Errorf("hello not confirmed: %v", err)
 	}
 	if last.Code != codeOK {
+		c.deliverNotice(last)
 		return fmt.Errorf("peer rejected this node: %v", last.Code)
 	}
 	_ = s.Close()
@@ -143,7 +144,7 @@ func (c *conn) answerHello(ctx context.Context, s stream) error {
 
 // refuse tells a stranger why and gives it a moment to read that.
 func (c *conn) refuse(ctx context.Context, s stream, why code) {
-	if writeMessage(s, message{Code: why}) != nil || s.CloseWrite() != nil {
+	if writeMessage(s, c.refusal(why)) != nil || s.CloseWrite() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerLinger)
@@ -176,11 +177,16 @@ func (c *conn) introduce(ctx context.Context) error {
 		return fmt.Errorf("hear answer to hello: %v", err)
 	}
 	if answer.Code != codeOK {
+		c.deliverNotice(answer)
 		return fmt.Errorf("%w: peer answers: %v", cla.ErrRefused, answer.Code)
 	}
 	if err := c.judgeHello(answer); err != nil {
-		_ = writeMessage(s, message{Code: codeFor(err)})
-		_ = s.CloseWrite()
+		if refusal := c.refusal(codeFor(err)); refusal.Notice != nil {
+			c.refuse(ctx, s, refusal.Code)
+		} else {
+			_ = writeMessage(s, refusal)
+			_ = s.CloseWrite()
+		}
 		return fmt.Errorf("%w: %w", cla.ErrRefused, err)
 	}
 	return c.confirm(s)

@@ -76,6 +76,7 @@ type message struct {
 	Number     uint64 `cbor:"6,keyasint,omitempty"` // of an accepted mesh stream (peers.go)
 	Serial     uint64 `cbor:"7,keyasint,omitempty"` // of a mesh stream, counted by its opener
 	Chain      []byte `cbor:"8,keyasint,omitempty"` // certificates, opaque here
+	Notice     []byte `cbor:"9,keyasint,omitempty"` // with a refusal; see Notices
 }
 
 const instanceSize = 8

@@ -66,6 +66,7 @@ type Config struct {
 	Admission Admission
 	Gate      Gate    // nil allows all
 	Secrets   Secrets // nil hands over nothing
+	Notices   Notices // nil sends and takes none
 	Profile   Profile // zero for ProfileOf(cla.LAN)
 	Features  uint64  // feature bits told to peers
 	// Path, if set, is asked for each connection. It must not call the layer.
@@ -85,6 +86,7 @@ var ErrNotRunning = errors.New("p2p: layer is not running")
 type Layer struct {
 	*transport
 	admission Admission
+	notices   Notices
 	gate      Gate
 	handover  *handover // nil: there are no secrets
 	listen    []string
@@ -161,7 +163,7 @@ func New(c Config) (*Layer, error) {
 	gologshim.SetDefaultHandler(c.Log.Handler())
 	l := &Layer{
 		transport: &transport{profile: c.Profile, path: c.Path, key: key, noise: nt, resetKey: reset, memory: newBudget(maxMemory)},
-		admission: c.Admission, gate: c.Gate, listen: c.Listen,
+		admission: c.Admission, notices: c.Notices, gate: c.Gate, listen: c.Listen,
 		features: c.Features, suites: identity.LocalSuites(), versions: [2]uint16{c.protocolMin, c.protocolMax},
 		now: c.Now, log: c.Log,
 		self: c.Key.Public().NodeID(), instance: instance,
