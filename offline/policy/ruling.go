@@ -39,6 +39,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 		r.KeepDays = 0
 		r.MaxLifetime = 0
 		r.EraseAfter = 0
+		r.MayErase = false
 		for _, by := range []*string{&r.NoFiles, &r.NoLocation, &r.NoReceipts, &r.NoTAK, &r.NoPreview} {
 			*by = cmp.Or(*by, Unknown)
 		}

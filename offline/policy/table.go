@@ -59,6 +59,10 @@ type Switches struct {
 	// ConfirmWithin is the time after which an unconfirmed urgent message alerts its sender; 0 means the default.
 	ConfirmWithin time.Duration
 
+	// Capture.
+	RequireLock bool // the user's node must have a storage lock
+	MayErase    bool // the user may erase their node from the web app
+
 	// Phones.
 	NoWatch            bool // a locked web app has no alerts, push-to-talk or position
 	NoRememberBrowsers bool // no session survives a restart of the node
@@ -185,6 +189,10 @@ var Table = []Switch{
 		Help: "wrong passwords in a row, typed by anybody, that erase a user's keys on that node, 3 to 100; 0: never", Says: "%s wrong passwords erase the keys"},
 	{Name: "reauthenticate", key: 51, field: demands(func(c *Config) *bool { return &c.Switches.Reauthenticate }),
 		Help: "on or off: the web app asks for the password at each return", Says: "the web app asks for the password at each return", may: "return to the web app without the password"},
+	{Name: "require-lock", key: 29, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.RequireLock }),
+		Help: "on or off: a member's node without a storage lock warns its users and reports a fault", Says: "nodes need a storage lock"},
+	{Name: "may-erase", key: 30, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.MayErase }),
+		Help: "on or off: members may erase their node, with all its users, from the web app", Says: "members may erase their node"},
 	{Name: "watch", key: 56, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoWatch }),
 		Help: "on or off: in watch mode, alerts, push-to-talk and position go on while the web app is locked", Says: "a watch ends when the web app locks", may: "stay on watch while the web app is locked"},
 	{Name: "remember-browsers", key: 57, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoRememberBrowsers }),

@@ -1,0 +1,15 @@
+package policy
+
+import (
+	"slices"
+
+	"outrider/mesh/identity"
+)
+
+// MayErase reports whether a user may erase their node. Membership of a group with that option
+// does not count if only an admin with limited roles has granted it.
+func (s State) MayErase(user identity.UserID) bool {
+	return !s.Lost && slices.ContainsFunc(s.groupsOf(user), func(g *Group) bool {
+		return g.Switches.MayErase && (g.Group == Default || slices.Contains(g.approved, user))
+	})
+}
