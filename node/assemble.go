@@ -88,7 +88,8 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	n.people = directory.People{Roster: n.roster, Submit: n.control.Submit, Rules: n.rules}
 
 	n.radios = n.openRadios()
-	links, err := n.transports(m, n.radios.Remembering(n.neighbours().Admission), n.secrets)
+	n.eraser = n.newEraser()
+	links, err := n.transports(m, n.radios.Remembering(n.neighbours().Admission), n.secrets, n.eraser)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 // and nothing but the record is taken.
 func (n *Node) enrol(ctx context.Context, m *home.Membership, ready func(Ready)) error {
 	n.log.Info("looking for a first neighbour", "seeds", len(m.Seeds))
-	links, err := n.transports(m, reach.Stranger{Chain: m.Chain}, nil)
+	links, err := n.transports(m, reach.Stranger{Chain: m.Chain}, nil, nil)
 	if err != nil {
 		return err
 	}

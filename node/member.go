@@ -27,6 +27,7 @@ import (
 	"outrider/node/internal/apitoken"
 	"outrider/node/internal/archivefeed"
 	"outrider/node/internal/audit"
+	"outrider/node/internal/capture"
 	"outrider/node/internal/credentials"
 	"outrider/node/internal/directory"
 	"outrider/node/internal/gateway"
@@ -93,6 +94,7 @@ type member struct {
 	disk     *disk.Watch // detects disk failure
 	activity activity.Observer
 	fleet    *fleet.Manager
+	eraser   *capture.Eraser
 
 	hosted      directory.Guarded
 	secrets     *trust.Secrets
@@ -162,6 +164,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error { return n.radios.Run(ctx) })
+	g.Go(func() error { return n.standby().Run(ctx) })
 	g.Go(func() error { return n.texts.Run(ctx) })
 	g.Go(func() error {
 		server := n.server()

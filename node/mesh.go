@@ -40,9 +40,9 @@ func (n *member) neighbours() trust.Neighbours {
 }
 
 // transports is how this node reaches others. Another kind of link is added to Layers here.
-func (n *Node) transports(m *home.Membership, a p2p.Admission, s p2p.Secrets) (reach.Deps, error) {
+func (n *Node) transports(m *home.Membership, a p2p.Admission, s p2p.Secrets, notices p2p.Notices) (reach.Deps, error) {
 	ip, err := n.around.Links(p2p.Config{
-		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s,
+		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s, Notices: notices,
 		Features: p2p.FeatureHaul | p2p.FeatureDialBack, Path: n.near.Path, Profile: p2p.ProfileOf(n.cfg.LinkClass()), Log: n.log,
 	})
 	return reach.Deps{

@@ -47,6 +47,7 @@ type Options struct {
 	Log     *slog.Logger
 	Around  Around
 	Box     fleet.Box
+	Erase   func() // erases the node and ends it; nil refuses to erase
 }
 
 // Ready is what a node says once it takes requests.
@@ -68,6 +69,7 @@ type Node struct {
 	log     *slog.Logger
 	around  Around
 	box     fleet.Box
+	erase   func()
 	started time.Time
 
 	clock         *clocks.Clock
@@ -94,7 +96,7 @@ func New(o Options) *Node {
 	o.Around = o.Around.withDefaults()
 	block := func(id identity.NodeID, blocked bool) error { return admin.Sorted(o.Home.SetBlocked(id, blocked)) }
 	return &Node{
-		home: o.Home, cfg: o.Config, version: o.Version, web: o.Web, log: o.Log, around: o.Around, box: o.Box, started: time.Now(),
+		home: o.Home, cfg: o.Config, version: o.Version, web: o.Web, log: o.Log, around: o.Around, box: o.Box, erase: o.Erase, started: time.Now(),
 		clock: clocks.New(o.Home.Clock(o.Around.Now), o.Around.Synced, clocks.Look), gate: reach.NewGate(o.Home.Blocked(), block), near: reach.NewNear(),
 		hub: api.NewHub(), adminInterval: 5 * time.Second,
 	}

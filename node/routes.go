@@ -19,6 +19,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/internal/access"
 	"outrider/node/internal/activity"
+	"outrider/node/internal/capture"
 	"outrider/node/internal/configlink"
 	"outrider/node/internal/fetched"
 	"outrider/node/internal/fieldreport"
@@ -97,6 +98,7 @@ func (n *member) routes() httpd.Table {
 		archive.QueueRoutes(n.recorder().Records, n.seals.Sign),
 		border.Routes(n.border),
 		calls.Routes(n.calls),
+		capture.Routes(n.eraser, capture.Admin{Office: n.admin, NameOf: n.peerName}),
 		configlink.CardRoutes(n.home.ID(), n.fleet.Card),
 		configlink.Routes(n.configLinks()),
 		fetched.Routes(n.chat.Session),
