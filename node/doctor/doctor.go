@@ -169,7 +169,7 @@ func Examine(ctx context.Context, e Env) []Finding {
 	e = e.withDefaults()
 	out := []Finding{}
 	for _, check := range []func(context.Context, Env) []Finding{
-		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkFileSpace, checkMemory, checkCPU, checkFiles, checkSandbox, checkFlash,
+		checkFolder, checkStorageLock, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkFileSpace, checkMemory, checkCPU, checkFiles, checkSandbox, checkFlash,
 		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkRadio, checkPacketRadios, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
 	} {
 		out = append(out, check(ctx, e)...)

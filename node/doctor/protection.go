@@ -10,6 +10,7 @@ import (
 
 	"outrider/node/internal/machine"
 	"outrider/node/internal/sandbox"
+	"outrider/node/internal/storagekey"
 )
 
 func checkSandbox(context.Context, Env) []Finding { return unconfined(sandbox.Gaps()) }
@@ -23,7 +24,7 @@ func unconfined(gaps []string) []Finding {
 
 // checkFlash tells where overwriting a key does not erase it.
 func checkFlash(_ context.Context, e Env) []Finding {
-	if device, ok := deviceOf(e.Sys, e.Dir); ok && !isEncryptedDevice(device, 0) && isFlash(device, 0) {
+	if device, ok := deviceOf(e.Sys, e.Dir); ok && !isEncryptedDevice(device, 0) && isFlash(device, 0) && !storagekey.Unlocked(e.Dir) {
 		return []Finding{found("flash-unencrypted", "dir", e.Dir)}
 	}
 	return nil

@@ -160,6 +160,7 @@ func reportView(h datedReport) *wire.NodeReport {
 	if h.Battery != nil {
 		r.BatteryPercent = new(int(*h.Battery))
 	}
+	r.StorageLock = h.StorageLock
 	maps.Copy(r.Pushed, h.Pushed)
 	for _, f := range h.Findings {
 		severity := "warning"

@@ -16,6 +16,7 @@ import (
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/internal/sleep"
+	"outrider/node/internal/storagekey"
 )
 
 // Every node carries every report. So the more nodes there are, the less often each reports,
@@ -159,7 +160,7 @@ func condition(r note.Report) string {
 	for _, f := range r.Findings {
 		found = append(found, f.ID)
 	}
-	return fmt.Sprint(r.Version, r.ClockSource, r.Power, r.Battery != nil && *r.Battery <= 20, found)
+	return fmt.Sprint(r.Version, r.ClockSource, r.Power, r.Battery != nil && *r.Battery <= 20, found) + r.StorageLock
 }
 
 // stripTexts removes the sentences of findings, and leaves their ids.
@@ -188,6 +189,9 @@ func (rp *reporter) build(ctx context.Context, current news, s boot.State, maxAg
 		if rp.env.Settings.Value(p.Key) == p.Value && (p.Key == "core.servers" || slices.Contains(config.Pushable(), p.Key)) {
 			r.Pushed[p.Key] = p.Value
 		}
+	}
+	if method := storagekey.Method(rp.env.Home.Place()); method != storagekey.None {
+		r.StorageLock = method
 	}
 	r.Findings, r.Clock = rp.found.get(ctx, rp.env.Examine, maxAge), rp.env.Clock.Now().Unix()
 	return r

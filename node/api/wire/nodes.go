@@ -39,6 +39,8 @@ type NodeReport struct {
 	Findings       []NodeFinding     `json:"findings"`
 	Pushed         map[string]string `json:"pushed"`               // settings in force that an admin pushed
 	Neighbours     []string          `json:"neighbours,omitempty"` // ids of some nodes that it heard directly
+
+	StorageLock string `json:"storage_lock,omitempty"` // passphrase, usb, tpm, unknown; absent without a lock
 }
 
 // A NodeFinding is a finding of `outrider doctor` on a node. Sentence and Cure are set only if

@@ -10,6 +10,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"age_uncertain", "how long this node was switched off is not known: messages may live longer here than meant", "nothing is lost; connect GPS or NTP and it is counted"},
 	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock, or if it is right confirm today's date (outrider clock confirm); until then no certificates are issued here"},
 	{"clock_disputed", "an admin has signed a date that is ahead of this node's clock; the node keeps to its own", "check the clock and set it if it is wrong, then confirm today's date (outrider clock confirm)"},
+	{"storage_lock_required", "a policy requires a storage lock, and this node has none", "stop the node and run outrider storage lock"},
 	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or confirm today's date (outrider clock confirm)"},
 	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider policy list shows which"},
 	{"config_merged", "admins changed a group's policy concurrently; the changes were merged, and removals and stricter values won", "check it with outrider policy list, then confirm it with outrider policy set GROUP"},

@@ -18,6 +18,7 @@ type Report struct {
 	Battery      *uint8            `cbor:"11,keyasint,omitempty"` // percent
 	Findings     []Finding         `cbor:"12,keyasint,omitempty"`
 	Usage        []byte            `cbor:"23,keyasint,omitempty"` // statistics, if the settings say so
+	StorageLock  string            `cbor:"29,keyasint,omitempty"` // what holds the storage key, if there is one
 	Pushed       map[string]string `cbor:"13,keyasint,omitempty"`
 	Settings     Outcome           `cbor:"14,keyasint,omitzero"`
 	Update       Outcome           `cbor:"15,keyasint,omitzero"`
