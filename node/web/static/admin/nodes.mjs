@@ -4,6 +4,7 @@ import { h } from '../lib/dom.mjs';
 import { ago, bytes, fullTime, now, number, span, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, may, mayAll } from './calls.mjs';
+import { captureActions, lockChip, noteShown } from './capture.mjs';
 import { showCard } from './card.mjs';
 import { coreAccess, delivery } from './links.mjs';
 import { lossForm, preview } from './lost.mjs';
@@ -47,7 +48,7 @@ export function problems(n) {
 function statusChips(n) {
   const r = n.report;
   return [n.self ? chip(t('admin.here'), 'good') : h('span', n.last_seen ? ago(n.last_seen) : t('admin.node.never')), chip(r ? label(r.version, 40) : t('admin.node.no_report')),
-    r?.power === 'battery' && (r.battery_percent ?? 100) > LOW_BATTERY ? chip(power(r)) : null, problems(n).map((p) => chip(p.words, p.tone))];
+    r?.power === 'battery' && (r.battery_percent ?? 100) > LOW_BATTERY ? chip(power(r)) : null, lockChip(r), problems(n).map((p) => chip(p.words, p.tone))];
 }
 
 /** @param {ListedNode} n */
@@ -96,6 +97,7 @@ function showSettings(n, keys) {
 /** @type {(first: ListedNode, keys: string[]) => void} */
 export function showNode(first, keys) {
   let n = first;
+  noteShown(n.id);
   const name = label(n.name);
   const deliveryChoice = delivery(true);
   const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name })), await preview({ node: n.id, keep_user: true }), deliveryChoice.el],
@@ -117,4 +119,4 @@ export const nodesScreen = () => screen(t('admin.nav.nodes'), askAll(),
   // Including the current minute in the result forces a repaint each minute, which updates the
   // ages.
   live(async () => ({ ...await get('/nodes'), minute: new Date().getMinutes() }),
-    (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), statusChips(n), () => showNode(n, all.pushable), 'node')))).el);
+    (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), statusChips(n), () => showNode(n, all.pushable), 'node')))).el, captureActions());

@@ -120,6 +120,8 @@ function route() {
   if (new URLSearchParams(location.search).has('setup')) {
     history.replaceState(null, '', location.pathname + location.search);
     import('./setup.mjs').then((m) => m.askDeviceCode(show, at));
+  } else if (new URLSearchParams(location.search).has('locked')) {
+    import('./unlock.mjs').then((m) => (at === 'recover' ? m.askWords(show) : m.askPassphrase(show)));
   } else if (at === 'invitation') show(say('invitation.title'), invitationForm(''));
   else if (at === 'restore') askSheet();
   else if (at === 'sso') import('./sso.mjs').then((m) => m.signOn(show));
