@@ -31,10 +31,12 @@ type App struct {
 	Rooms    bool
 	DirFlag  string
 	WriteErr error // first error of writing to out
+
+	alsoLocked bool // see AlsoLocked
 }
 
-// Dir returns the node's folder.
-func (a *App) Dir() (string, error) {
+// namedDir returns the data directory as the operator names it.
+func (a *App) namedDir() (string, error) {
 	for _, d := range []string{a.DirFlag, a.Env("OUTRIDER_DIR")} {
 		if d != "" {
 			return filepath.Abs(d)

@@ -20,6 +20,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/bulk"
+	"outrider/node/internal/layout"
 )
 
 const (
@@ -62,6 +63,7 @@ func NewClient(dir string) *Client {
 var DialSocket = dialSocket
 
 func dialSocket(ctx context.Context, dir string) (net.Conn, error) {
+	dir = layout.Root(dir)
 	path := filepath.Join(dir, SocketName)
 	if len(path) > socketPathMax {
 		d, err := os.Open(dir) // reach a long path through a short one
@@ -152,6 +154,7 @@ func (c *Client) TransportError(ctx context.Context, err error) error {
 
 // NotRunning says what comes first: a node, or its start.
 func NotRunning(dir, hint string) *Failure {
+	dir = layout.Root(dir)
 	f := &Failure{Exit: ExitNotRunning, Code: "not_running", Message: "no node is running on " + dir, Hint: hint, Next: StartCommand(dir)}
 	if _, err := os.Stat(filepath.Join(dir, "state")); errors.Is(err, fs.ErrNotExist) {
 		f.Message = "there is no node in " + dir + " yet"
@@ -270,7 +273,7 @@ const serviceUnit = "/usr/lib/systemd/system/outrider.service"
 // StartCommand is what starts the node on dir: the service, where the package
 // is installed and dir is its folder.
 func StartCommand(dir string) string {
-	if dir == systemDir {
+	if layout.Root(dir) == systemDir {
 		if _, err := os.Stat(serviceUnit); err == nil {
 			return "systemctl start outrider"
 		}

@@ -1,9 +1,8 @@
 package datadir
 
 import (
-	"path/filepath"
-
 	"outrider/node/config"
+	"outrider/node/internal/layout"
 	"outrider/node/internal/space"
 	"outrider/node/outrider/internal/cli"
 )
@@ -14,7 +13,7 @@ func DiskBudget(a *cli.App, target string) space.Budget {
 	if err != nil {
 		return space.Budget{}
 	}
-	c, err := config.Load(filepath.Join(dir, config.FileName))
+	c, err := config.Load(layout.Path(dir, config.FileName))
 	if err != nil { // a backup must work with broken settings too
 		c = config.Default()
 	}

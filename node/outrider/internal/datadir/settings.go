@@ -5,11 +5,11 @@ package datadir
 import (
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"strconv"
 
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 )
 
@@ -21,7 +21,7 @@ func LoadSettingsFile(a *cli.App, path string) (config.Config, string, error) {
 		if err != nil {
 			return config.Config{}, "", err
 		}
-		path = filepath.Join(dir, config.FileName)
+		path = layout.Path(dir, config.FileName)
 	}
 	c, err := config.Load(path)
 	switch {

@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"outrider/node/config"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
@@ -178,7 +178,7 @@ func editSettings(ctx context.Context, a *cli.App, names []string, edit func(fil
 		return provision.SettingError(err)
 	}
 	defer unlock()
-	path := filepath.Join(dir, config.FileName)
+	path := layout.Path(dir, config.FileName)
 	file, err := provision.ReadSettings(a, path)
 	for i := 0; err == nil && i < len(names); i++ {
 		file, err = edit(file, i)

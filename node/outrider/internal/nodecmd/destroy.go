@@ -14,13 +14,21 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
+	"outrider/node/outrider/internal/provision"
 )
+
+type destroyFlags struct {
+	yes              bool
+	settings, button string
+	key              uint16
+}
 
 // DestroyCmd returns "outrider destroy", which erases the node's keys and data permanently.
 func DestroyCmd(a *cli.App) *cobra.Command {
-	var yes bool
+	var f destroyFlags
 	c := &cobra.Command{
 		Use:   "destroy",
 		Short: "Erase this node's keys and data permanently",
@@ -28,16 +36,19 @@ func DestroyCmd(a *cli.App) *cobra.Command {
 overwrites every key in the data directory within about a second. It then
 removes the data: identity, network, users, admin keys, messages, and the copies
 that repair, restore and backup left on this machine. It needs no password and
-works whether the node is running, hung or stopped. It cannot be undone.
+works whether the node is running, hung, locked or stopped. It cannot be undone.
 
 It asks for confirmation unless --yes is given, and lists what it could not
 erase. An admin on another node should then revoke this one.`,
 		Example:     "  outrider destroy\n  outrider destroy --yes",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitMissing, cli.ExitRefused, cli.ExitFault),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return destroy(cmd.Context(), a, yes) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return destroy(cmd.Context(), a, f) },
 	}
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	c.Flags().StringVar(&f.settings, "config", "", "the settings file, if the node was started with one")
+	c.Flags().StringVar(&f.button, "button", "", "wait until a key of this input device is held for 3 seconds")
+	c.Flags().Uint16Var(&f.key, "key", keyProg1, "the Linux key code of that button")
 	return a.WithDryRun(dryDestroy, c)
 }
 
@@ -50,15 +61,17 @@ type destroyResult struct {
 	Away    []string `json:"backups_out_of_reach,omitempty"` // backups on drives that are not connected
 	Archive []string `json:"archive_folders,omitempty"`      // unencrypted archives, which are not erased
 	Core    []string `json:"core,omitempty"`                 // core servers that may still hold encrypted messages
+	Hotspot bool     `json:"hotspot,omitempty"`              // the system keeps the hotspot's password
 	Left    []string `json:"not_destroyed,omitempty"`
 	Others  []string `json:"other_files,omitempty"` // files in the data directory that are not the node's
 }
 
-func destroy(ctx context.Context, a *cli.App, yes bool) error {
+func destroy(ctx context.Context, a *cli.App, f destroyFlags) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
+	dir = layout.Root(dir)
 	if _, err := os.Stat(dir); err != nil {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: cli.CodeNoNode, Message: "there is no node in " + dir, Hint: "set the data directory with --dir"}
 	}
@@ -68,7 +81,7 @@ func destroy(ctx context.Context, a *cli.App, yes bool) error {
 	out := destroyResult{Dir: dir}
 	id, network := home.NameOf(dir)
 	out.Node = id
-	if !yes {
+	if !f.yes {
 		what := "Destroy the node in " + dir
 		if network != "" {
 			what += ", network " + network
@@ -81,13 +94,23 @@ func destroy(ctx context.Context, a *cli.App, yes bool) error {
 			return &cli.Failure{Exit: cli.ExitRefused, Code: "not_confirmed", Message: "nothing was touched"}
 		}
 	}
-	c, _, err := datadir.LoadSettings(a, "")
+	if f.button != "" {
+		device, err := os.Open(f.button)
+		if err != nil {
+			return &cli.Failure{Exit: cli.ExitMissing, Code: "no_file", Message: err.Error(), Hint: "name a device in /dev/input"}
+		}
+		if err := awaitButton(ctx, device, f.key); err != nil {
+			return fmt.Errorf("nothing was touched: %w", err)
+		}
+	}
+	c, _, err := datadir.LoadSettings(a, f.settings)
 	if err != nil {
 		c = config.Default()
 	}
+	out.Hotspot = home.LoadWiFi(layout.Data(dir)).SSID != ""
 	out.Core, out.Archive = c.Core.Servers, archiveFolders(ctx, a)
 	d, err := home.Destroy(ctx, home.Order{
-		Dir: dir, Files: coreKeys(dir, c.Core), Node: cli.NodeProcess(ctx, dir), Told: func(d home.Destruction) {
+		Dir: dir, Files: provision.SecretFiles(dir, c), Node: cli.NodeProcess(ctx, dir), Told: func(d home.Destruction) {
 			if !a.JSON {
 				a.Printf("no key of this node is left (%.1f s); removing the encrypted data\n", d.Keys.Seconds())
 			}
@@ -122,25 +145,6 @@ func holdsNode(dir string) bool {
 	}
 	_, err := os.Lstat(filepath.Join(dir, "lock"))
 	return err == nil
-}
-
-// coreKeys returns the paths of the node's credentials for the core (the optional relay
-// servers). These files may be outside the data directory.
-func coreKeys(dir string, c config.Core) (out []string) {
-	names := []string{c.SeedFile, c.KeyFile}
-	for _, w := range c.Ways() {
-		names = append(names, w.LoginFile)
-	}
-	for _, name := range names {
-		if name == "" {
-			continue
-		}
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(dir, name)
-		}
-		out = append(out, name)
-	}
-	return out
 }
 
 // archiveQueryTimeout bounds the request for the archive directories, so that a hung node
@@ -185,6 +189,9 @@ func showDestroyed(a *cli.App, d destroyResult) {
 		a.Printf("  encrypted messages in the core (%s), until they expire there\n", cli.Clean(strings.Join(d.Core, ", ")))
 	}
 	a.Printf("  encrypted messages that other nodes carry, until they expire\n")
+	if d.Hotspot {
+		a.Printf("  the hotspot's password, in NetworkManager's profile\n")
+	}
 	if len(d.Others) > 0 {
 		a.Printf("  files in the data directory that are not the node's: %s\n", cli.Clean(strings.Join(d.Others, ", ")))
 	}

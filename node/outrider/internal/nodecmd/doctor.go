@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/doctor"
 	"outrider/node/home"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/position"
@@ -94,7 +94,7 @@ func doctorEnv(ctx context.Context, a *cli.App) (doctor.Env, error) {
 	if err != nil {
 		return doctor.Env{}, err
 	}
-	e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Version: expectedVersion(dir, a.Version), Folder: inspectDataDir(dir)}
+	e := doctor.Env{Dir: dir, File: layout.Path(dir, config.FileName), Version: expectedVersion(dir, a.Version), Folder: inspectDataDir(dir)}
 	c, file, err := datadir.LoadSettings(a, "")
 	if err != nil {
 		c = config.Default()

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"rsc.io/qr"
 
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/backupcmd"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
@@ -42,7 +43,7 @@ func setupDevice(a *cli.App) (setup.Device, error) {
 	if err == nil {
 		err = datadir.AsOwner(dir)
 	}
-	return setup.Device{Dir: dir}, err
+	return setup.Device{Dir: layout.Root(dir)}, err
 }
 
 func serveSetup(ctx context.Context, a *cli.App, loopback bool) error {

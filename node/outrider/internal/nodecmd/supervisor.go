@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -15,6 +14,7 @@ import (
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
@@ -67,7 +67,7 @@ func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet
 			return c, err
 		},
 		Examine: func(ctx context.Context) (out []note.Finding) {
-			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.Version, Folder: inspectDataDir(dir), Running: runningNode(ctx, a, dir)}
+			e := doctor.Env{Dir: dir, File: layout.Path(dir, config.FileName), Config: c, Version: a.Version, Folder: inspectDataDir(dir), Running: runningNode(ctx, a, dir)}
 			if _, _, err := datadir.LoadSettingsFile(a, file); err != nil {
 				e.Mistakes = settingsErrors(err)
 			}

@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -36,7 +37,7 @@ func UpCmd(a *cli.App) *cobra.Command {
 		Long: `Up runs the node in the foreground until Ctrl-C, SIGTERM or "outrider down",
 then shuts down cleanly and exits with 0. Everything that it acknowledged
 survives a crash or power cut. Users' keys start locked; the node relays
-regardless.
+regardless. A node whose storage is locked first serves its locked start page.
 
 It prints one line when ready and logs to standard error. Under systemd it
 reports readiness and notifies the watchdog. Started as root, it runs as the
@@ -85,18 +86,23 @@ func runNode(ctx context.Context, a *cli.App, file string) error {
 	defer stop()
 	answers := alive(dir)
 	var once sync.Once
+	var waiting atomic.Bool // from the locked start page until the node is up
 	ready := func(status string) {
+		waiting.Store(status == statusLocked)
 		notify(log, n, "READY=1", "STATUS="+status)
 		once.Do(func() {
 			watch.Go(func() {
 				n.watch(watched, os.Getpid(), func(ctx context.Context) error {
-					if g.Trying() {
+					if g.Trying() || waiting.Load() {
 						return nil
 					}
 					return answers(ctx)
 				}, log)
 			})
 		})
+	}
+	if err := awaitUnlock(ctx, a, dir, file, log, ready); err != nil {
+		return provision.Explain(err)
 	}
 	g.Up = func() { ready("up, with an admin's update or settings") }
 	g.Here = func(ctx context.Context) error {
@@ -127,6 +133,7 @@ func serve(ctx context.Context, a *cli.App, dir, file string, ready func(status 
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	o := provision.UpOptions{Dir: dir, Config: c, Version: a.Version, Log: logger(a.Err, c.Log), Box: newBox(a, dir, file, c, done)}
+	o.Erase = selfEraser(dir, file, c, o.Log)
 	defer datadir.KeepFromSwap(o.Log)()
 	go machine.Trim(ctx)
 	return provision.Node.Up(ctx, o, func(info provision.UpInfo) {

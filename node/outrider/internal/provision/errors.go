@@ -9,6 +9,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/setup"
 	"outrider/offline/deeplink"
@@ -62,6 +63,9 @@ var setupErrors = []struct {
 	{setup.ErrNoPlan, cli.ExitMissing, "no_file", "outrider help unattended"},
 	{home.ErrNoNetwork, cli.ExitSetup, "no_network", cli.JoinFirst},
 	{home.ErrHasNetwork, cli.ExitConflict, "has_network", "outrider status"},
+	{storagekey.ErrLocked, cli.ExitRefused, cli.CodeStorageLocked, "outrider storage unlock"},
+	{storagekey.ErrWrong, cli.ExitRefused, "bad_password", ""},
+	{storagekey.ErrUnsupported, cli.ExitSetup, "no_encryption", "outrider help capture"},
 	{home.ErrAtWork, cli.ExitConflict, "at_work", ""},
 	{home.ErrRunning, cli.ExitConflict, "running", "outrider status"},
 	{admin.ErrLoopback, cli.ExitSetup, "loopback", "outrider user add NAME --address ADDRESS"},

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"outrider/mesh/identity"
@@ -15,6 +14,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/report"
 	"outrider/node/web"
@@ -34,7 +34,7 @@ func (local) Init(_ context.Context, dir string) (NodeInfo, error) {
 		return NodeInfo{}, Explain(err)
 	}
 	defer h.Close()
-	sample := filepath.Join(dir, config.FileName)
+	sample := layout.Path(dir, config.FileName)
 	if _, err := os.Lstat(sample); errors.Is(err, os.ErrNotExist) {
 		if err := os.WriteFile(sample, []byte(config.Sample()), 0o640); err != nil {
 			return NodeInfo{}, Explain(err)
@@ -73,7 +73,7 @@ func (local) CreateNetwork(ctx context.Context, dir, name, preset string, passwo
 
 func (local) AddUser(ctx context.Context, dir string, u wire.NewUser) (inv Invitation, err error) {
 	return inv, WithHome(dir, func(h *home.Home) error {
-		c, err := config.Load(filepath.Join(dir, config.FileName))
+		c, err := config.Load(layout.Path(dir, config.FileName))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -98,7 +98,7 @@ func (local) AddUser(ctx context.Context, dir string, u wire.NewUser) (inv Invit
 
 func LocalBatches(dir string, do func(IssueBatch) error) error {
 	return WithHome(dir, func(h *home.Home) error {
-		c, err := config.Load(filepath.Join(dir, config.FileName))
+		c, err := config.Load(layout.Path(dir, config.FileName))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -147,7 +147,7 @@ func (local) SetLink(_ context.Context, dir, id string, up bool) error {
 func (local) Up(ctx context.Context, o UpOptions, ready func(UpInfo)) error {
 	return WithHome(o.Dir, func(h *home.Home) error {
 		defer keepTraces(&o)()
-		n := node.New(node.Options{Home: h, Config: o.Config, Version: o.Version, Web: web.Handler(), Log: o.Log, Box: o.Box, Around: o.Around})
+		n := node.New(node.Options{Home: h, Config: o.Config, Version: o.Version, Web: web.Handler(), Log: o.Log, Box: o.Box, Erase: o.Erase, Around: o.Around})
 		return n.Run(ctx, func(r node.Ready) {
 			ready(UpInfo{Node: r.Node.String(), Network: r.Network, Socket: r.Socket, Pages: r.Pages})
 		})

@@ -6,20 +6,20 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 
 	"outrider/node"
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 )
 
 // withPolicies opens the policies of a stopped node.
 func withPolicies(dir string, use func(api.Configs) error) error {
 	return WithHome(dir, func(h *home.Home) error {
-		c, err := config.Load(filepath.Join(dir, config.FileName))
+		c, err := config.Load(layout.Path(dir, config.FileName))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}

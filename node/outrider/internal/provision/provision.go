@@ -77,6 +77,7 @@ type UpOptions struct {
 	Version string
 	Log     *slog.Logger
 	Box     fleet.Box
+	Erase   func()
 	Around  node.Around // zero except in tests
 }
 

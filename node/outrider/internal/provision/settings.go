@@ -11,6 +11,7 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/store/keep"
@@ -23,7 +24,7 @@ type settingsEditor struct {
 }
 
 func NewSettingsEditor(a *cli.App, dir, file string) settingsEditor {
-	path := cmp.Or(file, filepath.Join(dir, config.FileName))
+	path := cmp.Or(file, layout.Path(dir, config.FileName))
 	return settingsEditor{dir, path, func() ([]byte, error) { return ReadSettings(a, path) }}
 }
 
