@@ -1,0 +1,161 @@
+package storagecmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/config"
+	"outrider/node/home"
+	"outrider/node/internal/capture"
+	"outrider/node/internal/layout"
+	"outrider/node/internal/storagekey"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
+	"outrider/node/outrider/internal/provision"
+	"outrider/node/page"
+)
+
+type lockFlags struct {
+	passphraseFile, duressFile, usb, tpm string
+	duress                               bool
+}
+
+func lockCmd(a *cli.App) *cobra.Command {
+	var f lockFlags
+	c := &cobra.Command{
+		Use:   "lock",
+		Short: "Give the storage a lock, or change what holds its key",
+		Long: `Lock encrypts the data directory of a stopped node. It needs free space for a
+second copy, and a file system with encryption, such as ext4 with the feature
+"encrypt". Without --usb or --tpm it asks for a passphrase.
+
+On an unlocked node, running or not, it replaces the passphrase, USB key or TPM,
+the duress passphrase and the recovery phrase. A power cut loses nothing.`,
+		Example:     "  outrider storage lock --duress\n  outrider storage lock --usb /media/usb\n  outrider storage lock --tpm /dev/tpmrm0",
+		Args:        cobra.NoArgs,
+		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitSetup, cli.ExitFault),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return provision.Explain(f.run(cmd.Context(), a)) },
+	}
+	cli.PasswordFlag(c, &f.passphraseFile, "passphrase-file", "the passphrase")
+	c.Flags().BoolVar(&f.duress, "duress", false, "also ask for a passphrase that erases the node")
+	cli.PasswordFlag(c, &f.duressFile, "duress-file", "the duress passphrase")
+	c.Flags().StringVar(&f.usb, "usb", "", "keep the key on the USB drive that is mounted here")
+	c.Flags().StringVar(&f.tpm, "tpm", "", "keep the key in this TPM 2.0")
+	return c
+}
+
+func (f lockFlags) holder(ctx context.Context, a *cli.App) (h storagekey.Holder, err error) {
+	duress := f.duress || f.duressFile != ""
+	switch {
+	case f.usb != "" && f.tpm != "", f.usb+f.tpm != "" && (duress || f.passphraseFile != ""):
+		return h, cli.UsageError("choose one of a passphrase, --usb and --tpm; a duress passphrase goes with a passphrase")
+	case f.usb != "":
+		h.Drive, err = filepath.Abs(f.usb)
+		return h, err
+	case f.tpm != "":
+		h.TPM, err = filepath.Abs(f.tpm)
+		return h, err
+	}
+	h.Passphrase, err = a.NewPassword(ctx, f.passphraseFile, "Storage passphrase")
+	if err != nil || !duress {
+		return h, err
+	}
+	h.Duress, err = a.NewPassword(ctx, f.duressFile, "Duress passphrase")
+	if err == nil && bytes.EqualFold(bytes.TrimSpace(h.Passphrase), bytes.TrimSpace(h.Duress)) {
+		err = cli.UsageError("the duress passphrase must differ from the passphrase; nothing was changed")
+	}
+	return h, err
+}
+
+func (f lockFlags) run(ctx context.Context, a *cli.App) error {
+	dir, err := nodeDir(a)
+	if err != nil {
+		return err
+	}
+	if err := mayLock(dir); err != nil {
+		return err
+	}
+	holder, err := f.holder(ctx, a)
+	if err != nil {
+		return err
+	}
+	if err := datadir.AsOwnerWithDevice(dir, holder.TPM); err != nil {
+		return err
+	}
+	var phrase string
+	first := !layout.HasLock(dir)
+	if first {
+		phrase, err = lockStopped(ctx, a, dir, holder)
+	} else {
+		phrase, err = storagekey.Set(ctx, dir, holder)
+	}
+	if phrase == "" {
+		return err
+	}
+	showPhrase(a, status{Method: storagekey.Method(dir), Words: phrase}, first)
+	if err != nil {
+		return &cli.Failure{Exit: cli.ExitFault, Code: "not_all", Message: "the lock is set, but: " + err.Error()}
+	}
+	return a.WriteErr
+}
+
+// mayLock says what stands in the way before anybody is asked for a passphrase.
+func mayLock(dir string) error {
+	switch err := storagekey.Supported(dir); {
+	case err != nil:
+		return err
+	case storagekey.Locked(dir):
+		return storagekey.ErrLocked
+	case layout.HasLock(dir):
+		return nil
+	case home.Locked(dir):
+		return errRunning()
+	}
+	for _, name := range []string{config.FileName, "archivers/list"} {
+		text, _ := os.ReadFile(filepath.Join(dir, name)) // neither has to exist
+		for line := range strings.Lines(string(text)) {
+			if !strings.HasPrefix(strings.TrimSpace(line), "#") && strings.Contains(line, dir+"/") {
+				return fmt.Errorf("%s names a path below %s, whose files the lock would move; make the path relative, or keep those files elsewhere", name, dir)
+			}
+		}
+	}
+	return nil
+}
+
+// lockStopped encrypts a node, and stores the certificates of its locked start page.
+func lockStopped(ctx context.Context, a *cli.App, dir string, holder storagekey.Holder) (phrase string, err error) {
+	c, _, err := datadir.LoadSettings(a, "")
+	if err != nil {
+		return "", err
+	}
+	err = provision.WithHome(dir, func(*home.Home) (err error) {
+		phrase, err = storagekey.Set(ctx, dir, holder)
+		return err
+	})
+	if phrase == "" {
+		return "", err
+	}
+	return phrase, errors.Join(err, provision.WithHome(dir, func(h *home.Home) error { // its files have moved
+		return capture.SavePage(dir, page.New(page.Deps{Folder: h.Place(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: time.Now}))
+	}))
+}
+
+func showPhrase(a *cli.App, s status, first bool) {
+	if a.JSON {
+		_ = a.Emit(s) // a lost line is kept in a.WriteErr
+		return
+	}
+	a.Printf("storage lock: %s; unlocked until the machine restarts\n\n", s.Method)
+	a.Printf("This recovery phrase also unlocks the node. Write it down, and keep it elsewhere:\n%s\n", s.Words)
+	if first {
+		a.Printf("\nThe disk's free space may still hold earlier data, including the node's key.\nDiscard it now with: sudo fstrim --all\n")
+	}
+}
