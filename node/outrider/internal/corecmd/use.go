@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/config"
+	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/store/keep"
@@ -56,7 +57,7 @@ func coreUse(a *cli.App, srcDir string) error {
 	if err := datadir.AsOwner(dir); err != nil {
 		return &cli.Failure{Exit: cli.ExitSetup, Code: "no_folder", Message: err.Error()}
 	}
-	settings := filepath.Join(dir, "outrider.toml")
+	settings := layout.Path(dir, "outrider.toml")
 	text, err := os.ReadFile(settings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &cli.Failure{Exit: cli.ExitSetup, Code: "not_initialised", Message: "there is no node in " + dir, Next: "outrider init"}

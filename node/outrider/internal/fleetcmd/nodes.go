@@ -69,7 +69,7 @@ nodes. A node that is asked individually also sends doctor's full findings.`,
 		return nil
 	})
 	c.AddCommand(cli.DefaultAction(c, "list", "List all nodes with their last report"), show, ask, name, nodesSetCmd(a),
-		LinksCmd(a), ContactsCmd(a), nodeUsageCmd(a), nodeActivityCmd(a), NodeBlockCmd(a), NodeUnblockCmd(a), admincmd.NodeLostCmd(a))
+		LinksCmd(a), ContactsCmd(a), nodeUsageCmd(a), nodeActivityCmd(a), NodeBlockCmd(a), NodeUnblockCmd(a), admincmd.NodeLostCmd(a), admincmd.NodeEraseCmd(a))
 	return c
 }
 

@@ -1,6 +1,8 @@
 package tree
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"outrider/node/outrider/internal/admincmd"
@@ -17,6 +19,7 @@ import (
 	"outrider/node/outrider/internal/policycmd"
 	"outrider/node/outrider/internal/radiocmd"
 	"outrider/node/outrider/internal/simcmd"
+	"outrider/node/outrider/internal/storagecmd"
 	"outrider/node/outrider/internal/takcmd"
 	"outrider/node/outrider/internal/usercmd"
 )
@@ -41,7 +44,13 @@ func addCommands(a *cli.App, root *cobra.Command) {
 		chatcmd.PhotoCmd(a), radiocmd.RadioCmd(a), nodecmd.ReportCmd(a), backupcmd.RestoreCmd(a), admincmd.RevokeCmd(a), chatcmd.RoomCmd(a), chatcmd.SavedCmd(a), radiocmd.SilentCmd(a), simcmd.SimCmd(a), nodecmd.TopCmd(a),
 		nodecmd.HotspotCmd(a), nodecmd.SetupCmd(a), versionCmd(a), usercmd.WhoamiCmd(a),
 	)
+	root.AddCommand(storagecmd.StorageCmd(a))
 	root.AddCommand(formerCommands(a)...)
+	for _, c := range root.Commands() {
+		if slices.Contains([]string{"up", "down", "destroy", "storage", "config", "silent", "setup", "web"}, c.Name()) {
+			a.AlsoLocked(c)
+		}
+	}
 }
 
 // formerCommands are the released spellings of commands that have moved to another
