@@ -45,6 +45,9 @@ contents:
   - src: node/dist/outrider-setup-drive@.service
     dst: /usr/lib/systemd/system/outrider-setup-drive@.service
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-key@.service
+    dst: /usr/lib/systemd/system/outrider-key@.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider-http.socket
     dst: /usr/lib/systemd/system/outrider-http.socket
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
