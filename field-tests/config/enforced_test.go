@@ -79,6 +79,8 @@ var proofs = map[string]struct {
 	"password-change":  {list: []proof{{"own", "api", "node TestA16PasswordRules"}}, oneEnd: ownLogin},
 	"lockout-after":    {list: []proof{{"own", "api", "node TestA16WrongPasswordsLockAndErase"}}, oneEnd: ownLogin},
 	"erase-after":      {list: []proof{{"own", "api", "node TestA16WrongPasswordsLockAndErase"}}, oneEnd: ownLogin},
+	"require-lock":     {list: []proof{{"own", "command", "field-tests/capture TestPolicyRequiresALock"}}, oneEnd: "it rules the disk of the user's node"},
+	"may-erase":        {list: []proof{{"own", "api", "field-tests/capture TestErasingNeedsPolicyPasswordAndConfirmation"}}, oneEnd: "it rules the disk of the user's node"},
 	"sso-provider":     {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},
 	"sso-grace":        {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},
 	"reauthenticate":   {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
