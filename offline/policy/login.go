@@ -32,6 +32,10 @@ func (s State) Network() Switches {
 	return Allowed
 }
 
+// Hardened reports whether the stricter rules for credentials apply: they expire, a new
+// password ends them all, and tokens have fewer powers.
+func (s State) Hardened() bool { return s.Network().Hardened }
+
 // SecureURL reports whether an address is HTTPS, or HTTP that stays on this machine.
 func SecureURL(u *url.URL) bool {
 	ip, _ := netip.ParseAddr(u.Hostname())

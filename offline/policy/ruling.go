@@ -33,6 +33,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 	if rest := s.defaultGroup(); rest != nil {
 		r.Tag = cmp.Or(r.Tag, rest.Switches.Tag)
 	}
+	r.Hardened = r.Hardened || s.Hardened()
 	if s.Lost { // disk damage has destroyed policies
 		r.Switches, r.KeepTracks = r.Stricter(whenLost), 0
 		// Erase nothing because of a rule that may have been withdrawn.

@@ -77,6 +77,7 @@ type Switches struct {
 	SSOProvider string // issuer and client id, with a space between them
 	LoginText   string // one paragraph per line
 	LoginLogo   string // the bytes of a PNG file
+	Hardened    bool   // see State.Hardened
 }
 
 // Allowed holds the default of every option.
@@ -205,6 +206,8 @@ var Table = []Switch{
 		Help: "on, off or auto: the compact message form; auto uses it if a sender or recipient has a packet radio", Says: "compact messages are %s"},
 	{Name: "meshtastic-bridge", key: 37, Privileged: true, field: keyedLines(readBridge, func(c *Config) *string { return &c.Switches.MeshtasticBridges }),
 		Help: "CHANNEL@NODE: a public room that the node may join to a plain Meshtastic channel; repeatable; none", Says: "public rooms are READABLE BY OTHERS on the Meshtastic channels %s"},
+	{Name: "hardened", key: 34, NetworkWide: true, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.Hardened }),
+		Help: "on or off: the rules of outrider network harden (group default only)", Says: "the network is hardened"},
 	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),
 		Help: "the OpenID Connect issuer and client id, with a space between them; none (group default only)", Says: "the identity provider is %s"},
 	{Name: "sso-grace", key: 53, field: grace(func(c *Config) *time.Duration { return &c.Switches.SSOGrace }),
