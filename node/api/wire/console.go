@@ -70,6 +70,14 @@ type AdminToken struct {
 	Scope string `json:"scope,omitempty"`
 	Made  Time   `json:"made,omitzero"`
 	Token string `json:"token,omitempty"` // only in the response that creates it
+
+	Expires Time `json:"expires,omitzero"` // in a hardened network
+}
+
+// NewAdminPassword is the body of POST /v1/admin/password.
+type NewAdminPassword struct {
+	AdminPassword string `json:"admin_password"` // the current one
+	Password      string `json:"password"`
 }
 
 // AdminTokens is the response of GET /v1/admin/tokens.

@@ -6,10 +6,18 @@ type LinkCode struct {
 	Expires Time   `json:"expires"`
 }
 
+// NewLinkCode is the optional body of POST /v1/linking/code.
+type NewLinkCode struct {
+	Password string `json:"password,omitempty"` // with it, the other node need not send the password
+}
+
 // A LinkRequest redeems a LinkCode, with the password of the node that made it.
 type LinkRequest struct {
 	Code     string `json:"code"`
 	Password string `json:"password"`
+
+	// KeepPassword refuses a code for which the password would have to be sent to the other node.
+	KeepPassword bool `json:"keep_password,omitempty"`
 }
 
 // The states in a LinkStatus.

@@ -37,6 +37,8 @@ type User struct {
 // Users is the response of GET /v1/users.
 type Users struct {
 	Users []User `json:"users"`
+
+	Announcements []Announcement `json:"announcements,omitempty"`
 }
 
 // Trust is the body of POST /v1/users/{id}/key; both fields are needed.

@@ -70,6 +70,7 @@ type NewPassword struct {
 	Old      string `json:"old"`
 	Password string `json:"password"`
 	EndSheet bool   `json:"end_sheet,omitempty"` // the user's recovery phrase stops working on this node
+	EndAll   bool   `json:"end_all,omitempty"`   // tokens, TAK certificates, codes and linked devices end
 }
 
 // A Password is the body of POST /v1/recovery.

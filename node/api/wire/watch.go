@@ -28,4 +28,7 @@ type NewApp struct {
 	In       string `json:"in,omitempty"`   // where positions go; by default to everybody
 	Lang     string `json:"lang,omitempty"` // of ntfy's alerts
 	Password string `json:"password"`
+
+	// SendOnly gives a tracker a token that holds no key. It works only while its user's keys are unlocked.
+	SendOnly bool `json:"send_only,omitempty"`
 }
