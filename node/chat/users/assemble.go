@@ -68,7 +68,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 		pins: s.pins, views: u.views, finder: u.finder,
 	}
 	u.contacts = &contacts{
-		base: u.base, people: p.People, arch: p.Arch, marks: p.Marks, screens: p.Screens, views: u.views, sender: u.sender,
+		base: u.base, recs: p.Recs, people: p.People, arch: p.Arch, marks: p.Marks, screens: p.Screens, views: u.views, sender: u.sender,
 	}
 	u.memberships = &memberships{base: u.base, rooms: p.Rooms, marks: p.Marks, inbox: p.Inbox, fallback: u.fallback}
 	u.roomAccess = &roomAccess{base: u.base, rooms: p.Rooms, memberships: u.memberships}

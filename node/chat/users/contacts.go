@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/talk"
 	"outrider/offline/typed"
@@ -20,6 +21,7 @@ import (
 // contacts lists people, and records which of their keys the user trusts.
 type contacts struct {
 	base
+	recs    *history.Records
 	people  *epochs.People
 	arch    *epochs.Archive
 	marks   *talk.Marks
@@ -75,6 +77,9 @@ func (ct *contacts) trust(ctx context.Context, id identity.UserID, fingerprint s
 	}
 	t := ct.hist.Begin()
 	ct.people.TrustOp(t, id, epochs.Trust{Key: u.Key, Verified: verified})
+	if verified {
+		ct.acceptDevices(t, id, ct.deviceIDs(id))
+	}
 	if err := ct.hist.CommitRows(context.WithoutCancel(ctx), t); err != nil {
 		return chat.Person{}, err
 	}

@@ -30,7 +30,7 @@ func (unguarded) Succeeded(identity.UserID, chat.Keys) {}
 func (s *Service) OpenKeys(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error) {
 	keys, err := s.check(ctx, user, password)
 	if errors.Is(err, chat.ErrPassword) {
-		s.guard.Failed(user)
+		s.countFailure(ctx, user)
 	}
 	if err != nil {
 		return chat.Keys{}, err
@@ -40,6 +40,19 @@ func (s *Service) OpenKeys(ctx context.Context, user identity.UserID, password [
 		return chat.Keys{}, err
 	}
 	return keys, nil
+}
+
+// A contextGuard is a Guard that reads from the request's context where a wrong password came from.
+type contextGuard interface {
+	FailedIn(context.Context, identity.UserID)
+}
+
+func (s *Service) countFailure(ctx context.Context, user identity.UserID) {
+	if g, ok := s.guard.(contextGuard); ok {
+		g.FailedIn(ctx, user)
+	} else {
+		s.guard.Failed(user)
+	}
 }
 
 // check tries a hosted user's password without counting the attempt.

@@ -244,7 +244,7 @@ func (s *Service) Login(ctx context.Context, name string, password []byte) (*Ses
 	switch len(found) {
 	case 0:
 		for _, id := range wrong {
-			s.guard.Failed(id)
+			s.countFailure(ctx, id)
 		}
 		return nil, failed
 	case 1:
