@@ -1,6 +1,7 @@
 package home
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -158,7 +159,27 @@ func (v Secrets) Get(id [16]byte) ([]byte, error) {
 	return value, err
 }
 
-// OpenKeys decrypts a user's keys with their password.
+// ActAs calls openKeys, which checks a user's password, and then takes the lock of [Home.Act].
+// The check runs outside that lock, because a wrong password can erase the keys, and is repeated
+// if the keystore changes meanwhile. Unless there is an error, the caller must call done.
+func (h *Home) ActAs(user identity.UserID, openKeys func() (chat.Keys, error)) (keys chat.Keys, done func(), err error) {
+	for {
+		before, _ := h.Accounts.Keystore(user) // openKeys reports an unreadable one
+		keys, err = openKeys()
+		if err != nil {
+			return chat.Keys{}, nil, err
+		}
+		done = h.Act()
+		after, _ := h.Accounts.Keystore(user)
+		if bytes.Equal(before, after) {
+			return keys, done, nil
+		}
+		done()
+	}
+}
+
+// OpenKeys decrypts a user's keys with their password. It counts no wrong guesses: a running
+// node checks passwords with users.Service.OpenKeys.
 func (a *Accounts) OpenKeys(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error) {
 	sealed, err := a.Keystore(user)
 	if err != nil {

@@ -3,6 +3,7 @@ package warden
 import (
 	"context"
 	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"strings"
@@ -127,6 +128,17 @@ func (w Warden) RevokeToken(label string) error {
 			return ErrNoToken
 		}
 		s.Tokens = slices.Delete(s.Tokens, at, at+1)
+		return nil
+	})
+}
+
+// ID identifies a token without revealing it. Unlike a label, it is never used again.
+func (t Token) ID() string { return hex.EncodeToString(t.Hash[:16]) }
+
+// RevokeTokens deletes the tokens for which selected returns true.
+func (w Warden) RevokeTokens(selected func(Token) bool) error {
+	return w.change(func(s *state) error {
+		s.Tokens = slices.DeleteFunc(s.Tokens, selected)
 		return nil
 	})
 }

@@ -55,9 +55,10 @@ type Deps struct {
 	Now      func() time.Time
 	Log      *slog.Logger
 
-	Close     func(identity.UserID)       // closes a user's keys and disconnects their TAK clients
-	SignOut   func(identity.UserID) error // ends the credentials that hold a copy of the keys
-	Published func()                      // Home has something for the mesh
+	Close     func(identity.UserID)                           // closes a user's keys and disconnects their TAK clients
+	SignOut   func(identity.UserID) error                     // ends the credentials that hold a copy of the keys
+	EndAll    func(user identity.UserID, recovery bool) error // see credentials.EndAll
+	Published func()                                          // Home has something for the mesh
 }
 
 // A Guard implements users.Guard. It is safe for concurrent use.

@@ -11,6 +11,8 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/httpd"
+	"outrider/offline/policy"
 	"outrider/store/keep"
 )
 
@@ -19,8 +21,16 @@ type streak struct {
 	Keystore string // a hash
 	Order    uint64
 	Count    int
+	Foreign  int // how many of Count do not count towards erasing; see FailedIn
 	Erased   bool
 }
+
+// locksOut also limits the guesses of clients that cannot cause an erasure.
+func (s streak) locksOut(rules policy.Switches) bool {
+	return reached(s.Count, rules.LockoutAfter) || reached(s.Foreign, rules.EraseAfter)
+}
+
+func reached(count int, limit uint16) bool { return limit > 0 && count >= int(limit) }
 
 // failures holds the streaks of hosted users, in a file so that a restart grants no more guesses.
 // If the file is lost, counting starts again: damage must not erase anybody's keys.
@@ -71,33 +81,41 @@ func (g *Guard) streak(user identity.UserID) streak {
 // MayTry refuses a user who is locked out. Their open sessions and TAK clients go on,
 // because anybody can type wrong passwords.
 func (g *Guard) MayTry(user identity.UserID) error {
-	limit := int(g.Rules(user).LockoutAfter)
+	rules := g.Rules(user)
 	g.failures.mu.Lock()
 	defer g.failures.mu.Unlock()
 	switch s := g.streak(user); {
 	case s.Erased:
 		return errErased
-	case limit > 0 && s.Count >= limit:
+	case s.locksOut(rules):
 		return errLockedOut
 	}
 	return nil
 }
 
-// Failed counts a wrong password, and erases the keys at the policy's limit.
-func (g *Guard) Failed(user identity.UserID) {
+// Failed is FailedIn for an unknown client.
+func (g *Guard) Failed(user identity.UserID) { g.FailedIn(context.Background(), user) }
+
+// FailedIn counts a wrong password, and erases the keys at the policy's limit. In a hardened
+// network only enrolled clients count towards erasing; others lock the account at that limit.
+func (g *Guard) FailedIn(ctx context.Context, user identity.UserID) {
 	rules := g.Rules(user)
 	if rules.LockoutAfter == 0 && rules.EraseAfter == 0 {
 		return
 	}
+	foreign := rules.Hardened && !g.enrolled(httpd.ClientOf(ctx), user)
 	g.failures.mu.Lock()
 	s := g.streak(user)
 	s.Count++
+	if foreign {
+		s.Foreign++
+	}
 	err := g.failures.put(user, s)
 	g.failures.mu.Unlock()
-	if rules.EraseAfter > 0 && s.Count >= int(rules.EraseAfter) {
+	if !foreign && reached(s.Count-s.Foreign, rules.EraseAfter) {
 		g.node.Log.Warn("erasing a user's keys after too many wrong passwords")
 		err = errors.Join(err, g.erase(user))
-	} else if s.Count == int(rules.LockoutAfter) {
+	} else if s.locksOut(rules) {
 		g.node.Log.Warn("a user is locked out after too many wrong passwords")
 	}
 	if err != nil {

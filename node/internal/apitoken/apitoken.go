@@ -4,7 +4,8 @@
 //
 // A token is a random secret that the node does not keep. Its file holds the user's id and a
 // JSON record with the user's keys, encrypted under the secret and bound to the scope. As for
-// TAK clients, package home passes on the vault's new key after a password change.
+// TAK clients, package home passes on the vault's new key after a password change. A tracker's
+// send-only token has a record without keys.
 package apitoken
 
 import (
@@ -52,7 +53,7 @@ var limits = map[string]struct {
 	name string
 }{wire.CredentialAPIToken: {8, "API tokens"}, wire.CredentialPhoneApp: {4, "phone apps"}, wire.CredentialBrowser: {8, "remembered browsers"}}
 
-// ErrInvalid means that a token is unknown, revoked or damaged.
+// ErrInvalid means that a token is unknown, revoked, expired or damaged.
 var ErrInvalid = errors.New("apitoken: invalid token")
 
 // Accounts check passwords.
@@ -65,6 +66,7 @@ type Store struct {
 	dir      string
 	accounts Accounts
 	budget   space.Budget
+	expiry   *credentials.Expiry
 
 	mu      sync.Mutex
 	used    map[string]time.Time // since the node started
@@ -73,8 +75,8 @@ type Store struct {
 }
 
 // Open returns the tokens of a data directory. floor is the disk space to leave free.
-func Open(h *home.Home, accounts Accounts, floor int64) *Store {
-	return &Store{dir: h.Place("tokens"), accounts: accounts, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
+func Open(h *home.Home, accounts Accounts, floor int64, expiry *credentials.Expiry) *Store {
+	return &Store{dir: h.Place("tokens"), accounts: accounts, expiry: expiry, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
 }
 
 // OnRevoke sets the function that ends the open requests of a revoked token.
@@ -91,6 +93,8 @@ type record struct {
 	Keys    []byte    `json:"keys"`
 	Kind    string    `json:"kind,omitempty"` // empty for an API token
 	Browser Browser   `json:"browser,omitzero"`
+
+	SendOnly bool `json:"send_only,omitempty"` // Keys is empty
 }
 
 func (r record) kind() string { return cmp.Or(r.Kind, wire.CredentialAPIToken) }
@@ -125,8 +129,8 @@ func (s *Store) Issue(ctx context.Context, user identity.UserID, q wire.NewAPITo
 }
 
 // IssueApp is Issue for a phone app. The caller defines what the scope means.
-func (s *Store) IssueApp(ctx context.Context, user identity.UserID, q wire.NewAPIToken) (wire.APIToken, error) {
-	return s.add(ctx, user, q.Password, (appPrefix + secret())[:appLength], record{Kind: wire.CredentialPhoneApp, Label: q.Label, Scope: q.Scope})
+func (s *Store) IssueApp(ctx context.Context, user identity.UserID, q wire.NewAPIToken, sendOnly bool) (wire.APIToken, error) {
+	return s.add(ctx, user, q.Password, (appPrefix + secret())[:appLength], record{Kind: wire.CredentialPhoneApp, Label: q.Label, Scope: q.Scope, SendOnly: sendOnly})
 }
 
 func secret() string { return strings.ToLower(rand.Text() + rand.Text()) }
@@ -138,7 +142,10 @@ func (s *Store) add(ctx context.Context, user identity.UserID, password, token s
 	}
 	r.Created = time.Now()
 	id, key := idOf(token), r.key(token)
-	if r.Keys, err = chat.WrapKeys(user, key, keys); err != nil {
+	if !r.SendOnly {
+		r.Keys, err = chat.WrapKeys(user, key, keys)
+	}
+	if err != nil {
 		return out, err
 	}
 	s.mu.Lock()
@@ -155,7 +162,9 @@ func (s *Store) add(ctx context.Context, user identity.UserID, password, token s
 	case s.budget.Ask(diskBytes) != nil:
 		return out, chat.ErrFull
 	}
-	return wire.APIToken{Credential: r.view(id), Token: token}, s.write(id, user, key, r)
+	out = wire.APIToken{Credential: r.view(id), Token: token}
+	out.Expires = cmp.Or(s.expiry.Date(id, r.kind()), out.Expires)
+	return out, s.write(id, user, key, r)
 }
 
 func (s *Store) path(id string) string { return filepath.Join(s.dir, id) }
@@ -168,8 +177,10 @@ func (s *Store) write(id string, user identity.UserID, key [32]byte, r record) e
 	if err := errors.Join(os.MkdirAll(s.dir, 0o700), keep.SyncDir(filepath.Dir(s.dir))); err != nil {
 		return err
 	}
-	if err := home.Introduce(s.path(id), key); err != nil {
-		return err
+	if !r.SendOnly {
+		if err := home.Introduce(s.path(id), key); err != nil {
+			return err
+		}
 	}
 	return keep.Replace(s.path(id), bytes.Join([][]byte{user[:], raw}, nil))
 }
@@ -179,7 +190,7 @@ type Grant struct {
 	ID      string
 	User    identity.UserID
 	Scope   string
-	Keys    chat.Keys
+	Keys    chat.Keys // zero for a send-only token
 	Kind    string
 	Browser Browser
 }
@@ -194,8 +205,12 @@ func (s *Store) Verify(token string) (Grant, error) {
 		return Grant{}, err
 	}
 	user, r, ok := parse(raw)
-	if !ok || slices.Contains(s.stuck, id) {
+	if !ok || slices.Contains(s.stuck, id) || !s.expiry.Use(id, r.kind()) {
 		return Grant{}, ErrInvalid
+	}
+	if r.SendOnly && r.tracker() { // the file's name proves the token
+		s.used[id] = time.Now()
+		return Grant{ID: id, User: user, Scope: r.Scope, Kind: r.Kind}, nil
 	}
 	key := r.key(token)
 	keys, err := chat.UnwrapKeys(user, key, r.Keys)
@@ -234,7 +249,11 @@ func (s *Store) list(user identity.UserID) (out []credentials.Credential, err er
 		} else if owner == user { // a damaged one too, so that it can be removed
 			c := r.view(id)
 			c.Used = wire.At(s.used[id])
-			out = append(out, credentials.Credential{Credential: c, End: func() error { return s.revoke(id) }})
+			entry := credentials.Credential{Credential: c, End: func() error { return s.revoke(id) }}
+			if r.tracker() && !r.SendOnly {
+				entry.Harden = func() error { return s.dropKeys(id) }
+			}
+			out = append(out, entry)
 		}
 	}
 	slices.SortFunc(out, func(a, b credentials.Credential) int { return a.Since.Compare(b.Since.Time) })

@@ -59,12 +59,18 @@ type Logins interface {
 	// Enter is Start for a user whose password was just set. Earlier sessions and API tokens end.
 	Enter(w http.ResponseWriter, r *Request, user identity.UserID, password string) error
 	MayChangePassword(identity.UserID) error
+	// EndCredentials follows a change of a logged-in user's password. It ends their tokens,
+	// certificates, codes and linked devices, if they asked for that or the network is hardened.
+	EndCredentials(user identity.UserID, asked bool) error
+	// Reset is Enter for a user whose password on this node was replaced without the old one.
+	Reset(w http.ResponseWriter, r *Request, user identity.UserID, password string) error
 	// ByCookie reports whether a request has its session token in a cookie.
 	ByCookie(*Request) bool
 	// Watch renews or ends the watch of the request's session, and reports whether its page is locked.
 	Watch(r *Request, on bool) (locked bool)
 	// IssueAppToken checks the password as one attempt, and creates the token of a phone app.
-	IssueAppToken(*Request, wire.NewAPIToken) (wire.APIToken, error)
+	// With sendOnly, the token holds no key.
+	IssueAppToken(r *Request, q wire.NewAPIToken, sendOnly bool) (wire.APIToken, error)
 	// AdmitApp verifies such a token, and opens its user's keys unless allow refuses.
 	AdmitApp(r *Request, token string, allow func(who Caller, id, scope string) error) (Caller, error)
 }

@@ -50,6 +50,7 @@ func (rt *Router) serve(w http.ResponseWriter, raw *http.Request, route Route) {
 	rt.cfg.Timeouts.Bound(w, raw) // handlers that stream extend these deadlines
 	pause := rt.cfg.Timeouts.Progress
 	caller, err := rt.cfg.Identify(raw, route)
+	raw = withClient(raw, caller)
 	r := &Request{Request: raw, Input: input{w, raw, pause}, Caller: caller, Logins: rt.cfg.Logins, Streams: rt.cfg.Streams, Received: time.Now(), Pause: pause, timeouts: rt.cfg.Timeouts}
 	r.Local = listen.From(raw).Operator || listen.Loopback(raw)
 	if err == nil {

@@ -39,6 +39,10 @@ var UserScopes = Scopes{
 	},
 }
 
+// RoomAccess lists the routes that can let somebody else into a room. In a hardened network they
+// are closed to tokens.
+var RoomAccess = []string{"POST /v1/rooms/{in}/add", "POST /v1/rooms/{in}/role", "POST /v1/rooms/{in}/settings"}
+
 // AdminScopes are what an admin's token can do beyond the routes for [Monitors]. None reaches
 // admins, tokens, 2FA or software updates. The patterns have no wildcards.
 var AdminScopes = Scopes{

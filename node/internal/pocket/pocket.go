@@ -80,7 +80,9 @@ func (s *Service) Routes() (t httpd.Table) {
 		Summary: "Create the token of a phone app", Request: wire.NewApp{}, Response: wire.APIToken{}, Status: 201,
 		Text: "Takes `password` and `app`: `owntracks` or `traccar` with `in` (such as `everybody`), or `ntfy` with `lang`. The " +
 			"response and the token's lifetime are as for `POST /v1/tokens`. A user can have 4. The token works only in its " +
-			"app's paths, on loopback or over TLS.",
+			"app's paths, on loopback or over TLS.\n\n" +
+			"With `send_only`, and always in a hardened network, a tracker's token holds no key. It keeps the user's keys " +
+			"unlocked but cannot unlock them: after a restart it gets `401 locked` until they are unlocked.",
 	})
 	t.Handle("GET /v1/ntfy/{topics}/auth", httpd.Public, httpd.JSON(s.ntfyAuth), apps).Describe(httpd.Doc{
 		Summary: "Check an ntfy topic", Response: httpd.Fields{"success": true},
@@ -147,6 +149,9 @@ func (s *Service) connect(w http.ResponseWriter, r *httpd.Request) error {
 	if label == "" {
 		return httpd.BadRequest("app must be ntfy, owntracks or traccar")
 	}
+	if in.SendOnly && in.App == "ntfy" {
+		return httpd.BadRequest("send_only is for owntracks and traccar")
+	}
 	if err := s.allowed(r.Caller, in.App); err != nil {
 		return err
 	}
@@ -160,7 +165,8 @@ func (s *Service) connect(w http.ResponseWriter, r *httpd.Request) error {
 		}
 		argument = to.String()
 	}
-	out, err := r.Logins.IssueAppToken(r, wire.NewAPIToken{Label: label, Scope: in.App + " " + argument, Password: in.Password})
+	sendOnly := in.App != "ntfy" && (in.SendOnly || s.offBy(r.User, "hardened") != "")
+	out, err := r.Logins.IssueAppToken(r, wire.NewAPIToken{Label: label, Scope: in.App + " " + argument, Password: in.Password}, sendOnly)
 	if err == nil {
 		httpd.WriteJSON(w, http.StatusCreated, out)
 	}
