@@ -67,46 +67,64 @@ func (d Deps) presign(keys chat.Keys) ([]byte, error) {
 }
 
 // host gives the user a device on this node, unless they have a valid one, and returns its revocation.
-func (d Deps) host(ctx context.Context, g *grant, password []byte) (user identity.UserID, revocation []byte, err error) {
+func (d Deps) host(ctx context.Context, g *grant, password []byte) (user identity.UserID, revocation []byte, created bool, err error) {
 	key := identity.PrivateKeyFromSeed(g.Seed)
 	user, chain, ok := d.Roster.ByKey(key.Public())
 	known, _ := d.Roster.User(user)
 	if !ok || known.Roles&identity.RoleGuest != 0 {
-		return user, nil, errUnknown
+		return user, nil, false, errUnknown
 	}
 	defer d.Published()
-	defer d.Home.Act()()
-	u := home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password}
-	if !d.Home.Hosts(user) {
-		err = d.Home.Host(ctx, u)
-	} else if ended, e := d.ended(ctx, u); ended {
-		d.Lock(user)
-		if _, err = credentials.SignOut(d.TAK, user); err == nil { // they ended with the device
-			err = d.Home.ReplaceKeys(ctx, u)
-		}
-	} else {
-		err = e
-	}
+	created, err = d.ensureDevice(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password})
 	if err != nil {
-		return user, nil, err
+		return user, nil, false, err
 	}
-	keys, err := d.Home.Accounts.OpenKeys(ctx, user, password)
+	keys, err := d.Chat.OpenKeys(ctx, user, password)
 	if err == nil {
 		revocation, err = d.presign(keys)
 	}
-	return user, revocation, err
+	return user, revocation, created, err
 }
 
-// ended tells whether the user's device on this node was revoked, or is of a former user key.
-func (d Deps) ended(ctx context.Context, u home.NewUser) (bool, error) {
-	if !slices.Contains(d.Home.HostedKeys(), u.Key.Public()) {
-		return true, nil
-	}
-	keys, err := d.Home.Accounts.OpenKeys(ctx, u.ID, u.Password)
+// ensureDevice creates a device if the user has none on this node, or one that was revoked or is
+// of a former user key.
+func (d Deps) ensureDevice(ctx context.Context, u home.NewUser) (created bool, err error) {
+	sameUserKey := func() bool { return slices.Contains(d.Home.HostedKeys(), u.Key.Public()) }
+	keys, done, err := d.Home.ActAs(u.ID, func() (chat.Keys, error) {
+		if !sameUserKey() {
+			return chat.Keys{}, nil
+		}
+		return d.Chat.OpenKeys(ctx, u.ID, u.Password)
+	})
 	if errors.Is(err, chat.ErrPassword) {
 		return false, errExists
+	} else if err != nil {
+		return false, err
 	}
-	return err == nil && d.Roster.KeyRevoked(keys.Device.Public()), err
+	defer done()
+	if !d.Home.Hosts(u.ID) {
+		return true, d.Home.Host(ctx, u)
+	}
+	revoked := len(keys.Chain) > 0 && d.Roster.KeyRevoked(keys.Device.Public())
+	if sameUserKey() && !revoked {
+		return false, nil
+	}
+	d.Lock(u.ID)
+	if _, err := credentials.SignOut(d.TAK, u.ID); err != nil { // they ended with the device
+		return false, err
+	}
+	return true, d.Home.ReplaceKeys(ctx, u)
+}
+
+// acceptDevices keeps a new device from announcing those that it was linked from.
+func (d Deps) acceptDevices(user identity.UserID, g *grant) {
+	var ids []string
+	for id := range g.Revocations {
+		ids = append(ids, id.String())
+	}
+	if session, ok := d.Chat.Session(user); ok {
+		_ = users.AcceptOwnDevices(context.Background(), session, ids) // at worst they are announced
+	}
 }
 
 // revoker returns a function that publishes another device's revocation, or nil without one.

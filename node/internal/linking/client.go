@@ -1,8 +1,11 @@
 package linking
 
 import (
+	"bytes"
 	"context"
+	"crypto/hmac"
 	"crypto/hpke"
+	"crypto/rand"
 	"time"
 
 	"outrider/media/cascade"
@@ -73,10 +76,16 @@ func refusal(why uint8) error {
 	return errCode
 }
 
-// redeem sends the password to the node that made the code, and to no other.
-func (c *client) redeem(ctx context.Context, password []byte) (*grant, error) {
+// redeem proves to the node that made the code that the user knows the password. If that node
+// takes no proof, redeem sends it the password, unless keepPassword is set.
+func (c *client) redeem(ctx context.Context, password []byte, keepPassword bool) (*grant, error) {
+	var seed [32]byte
+	rand.Read(seed[:])
+	exchange := newSpake(true, c.code, password, seed)
 	key := c.code.key()
-	hello, err := c.exchange(ctx, searchTime, seal(key, kindHello, message{}), key, func(m message) bool { return codeOf(m.Key) == c.code })
+	hello, err := c.exchange(ctx, searchTime, seal(key, kindHello, message{Share: exchange.share}), key, func(m message) bool {
+		return codeOf(m.Key) == c.code && (m.Share == nil || bytes.Equal(m.Data, exchange.share)) // not the reply to an earlier attempt
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -91,11 +100,35 @@ func (c *client) redeem(ctx context.Context, password []byte) (*grant, error) {
 	if err != nil {
 		return nil, err
 	}
+	if hello.Share != nil {
+		return c.provePassword(ctx, enc, exchange, hello.Share)
+	}
+	if keepPassword {
+		return nil, errWouldSend
+	}
 	padded := make([]byte, (len(password)/64+1)*64)
 	defer clear(padded)
-	inner := seal(c.session, kindRedeem, message{Data: padded, Size: uint32(copy(padded, password))})
-	verdict, err := c.exchange(ctx, searchTime, seal(key, kindRedeem, message{Key: enc, Data: inner}), c.session, func(m message) bool { return m.Refused != 0 || m.Grant != nil })
+	verdict, err := c.requestGrant(ctx, enc, message{Data: padded, Size: uint32(copy(padded, password))})
 	return verdict.Grant, err
+}
+
+// provePassword takes a grant only from a node that knows the password too.
+func (c *client) provePassword(ctx context.Context, enc []byte, exchange spake, otherShare []byte) (*grant, error) {
+	own, expected, ok := exchange.proofs(otherShare, c.session)
+	if !ok {
+		return nil, errCode
+	}
+	verdict, err := c.requestGrant(ctx, enc, message{Share: exchange.share, Proof: own[:]})
+	if err == nil && !hmac.Equal(verdict.Proof, expected[:]) {
+		return nil, errPassword
+	}
+	return verdict.Grant, err
+}
+
+// requestGrant sends m under the session key, whose HPKE encapsulation is enc.
+func (c *client) requestGrant(ctx context.Context, enc []byte, m message) (verdict message, err error) {
+	frame := seal(c.code.key(), kindRedeem, message{Key: enc, Data: seal(c.session, kindRedeem, m)})
+	return c.exchange(ctx, searchTime, frame, c.session, func(m message) bool { return m.Refused != 0 || m.Grant != nil })
 }
 
 // rate is that of the route in bit/s. While there is none, a slow radio is assumed.

@@ -50,6 +50,8 @@ type message struct {
 	Refused uint8  `cbor:"8,keyasint,omitempty"`
 	Grant   *grant `cbor:"9,keyasint,omitempty"`
 	OnlyAES bool   `cbor:"10,keyasint,omitempty"` // in a call: the new device is in FIPS mode
+	Share   []byte `cbor:"11,keyasint,omitempty"` // of SPAKE2
+	Proof   []byte `cbor:"12,keyasint,omitempty"` // that the sender knows the password
 }
 
 func seal(key [32]byte, kind byte, m message) []byte {

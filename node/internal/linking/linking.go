@@ -41,6 +41,7 @@ var (
 	errNoAnswer  = &wire.Error{Status: http.StatusNotFound, Code: "not_found", Message: "no other node answers to this link code", Hint: "a code lasts 10 minutes, and the two nodes must be in contact"}
 	errBusy      = &wire.Error{Status: http.StatusServiceUnavailable, Code: "busy", Message: "too many links at once", Hint: "try again in a minute"}
 	errExists    = &wire.Error{Status: http.StatusConflict, Code: "exists", Message: "your account is on this node already, with another password", Hint: "log in with that one"}
+	errWouldSend = &wire.Error{Status: http.StatusConflict, Code: "would_send_password", Message: "this link code needs your password to be sent to the node that made it", Hint: "only if you made the code yourself, repeat the request without keep_password"}
 	errUnknown   = &chat.Plain{Text: "this node does not know you as a member; if you are new, try again with a new code in a few minutes", Is: chat.ErrState}
 	errNotMember = &chat.Plain{Text: "only members can link another node", Is: chat.ErrRole}
 )
@@ -124,8 +125,9 @@ func (s *Service) start(job func(context.Context), finish func()) context.Cancel
 	return stop
 }
 
-// NewCode replaces the user's code, and ends a copy that runs under it.
-func (s *Service) NewCode(user identity.UserID) (wire.LinkCode, error) {
+// NewCode replaces the user's code, and ends a copy that runs under it. With the user's
+// password, which the caller has checked, the other node need not send it.
+func (s *Service) NewCode(user identity.UserID, password []byte) (wire.LinkCode, error) {
 	session, ok := s.node.Chat.Session(user)
 	if !ok {
 		return wire.LinkCode{}, chat.ErrLocked
@@ -141,7 +143,7 @@ func (s *Service) NewCode(user identity.UserID) (wire.LinkCode, error) {
 	if s.full() {
 		return wire.LinkCode{}, errBusy
 	}
-	o, err := newOffer(s.node.Bus, account{users.NewExport(session), s.node, session})
+	o, err := newOffer(s.node.Bus, account{users.NewExport(session), s.node, session}, password)
 	if err != nil {
 		return wire.LinkCode{}, err
 	}
@@ -160,8 +162,9 @@ func (s *Service) NewCode(user identity.UserID) (wire.LinkCode, error) {
 
 // Redeem fetches the account, calls login, and copies the history in the background.
 // It limits attempts itself: waiting for another node must not delay logins.
-func (s *Service) Redeem(ctx context.Context, text string, password []byte, login func(identity.UserID) error) (err error) {
-	code, ok := parseCode(text)
+func (s *Service) Redeem(ctx context.Context, q wire.LinkRequest, login func(identity.UserID) error) (err error) {
+	password := []byte(q.Password)
+	code, ok := parseCode(q.Code)
 	if !ok {
 		return errCode
 	}
@@ -180,14 +183,17 @@ func (s *Service) Redeem(ctx context.Context, text string, password []byte, logi
 			c.member.Leave()
 		}
 	}()
-	grant, err := c.redeem(ctx, password)
+	grant, err := c.redeem(ctx, password, q.KeepPassword)
 	if err != nil {
 		return err
 	}
-	user, revocation, err := s.node.host(ctx, grant, password)
+	user, revocation, created, err := s.node.host(ctx, grant, password)
 	clear(grant.Seed[:])
 	if err == nil {
 		err = login(user)
+	}
+	if err == nil && created {
+		s.node.acceptDevices(user, grant)
 	}
 	if err == nil {
 		s.startCopy(c, user, grant, revocation)

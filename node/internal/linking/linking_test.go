@@ -57,17 +57,23 @@ type row struct {
 	old, relay, new *cascade.Bus
 	source          *testSource
 	code            code
+	keepPassword    bool
 }
 
 func inRow(t *testing.T, shape cascadetest.Shape, do func(*testing.T, row)) {
+	inRowWith(t, shape, "", do)
+}
+
+// inRowWith makes the code with a password.
+func inRowWith(t *testing.T, shape cascadetest.Shape, password string, do func(*testing.T, row)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := cascadetest.New(t)
 		r := row{Network: n, t: t, old: n.Node("old"), relay: n.Node("relay"), new: n.Node("new"), source: &testSource{batch: make([]byte, 20_000)}}
 		rand.Read(r.source.batch)
 		n.Link(r.old, r.relay, shape)
 		n.Link(r.relay, r.new, shape)
-		o := must(newOffer(r.old, r.source))
-		r.code = o.code
+		o := must(newOffer(r.old, r.source, []byte(password)))
+		r.code, r.keepPassword = o.code, password != ""
 		go o.run(t.Context())
 		do(t, r)
 	})
@@ -77,7 +83,7 @@ func (r row) redeem(password string, want error) *client {
 	r.t.Helper()
 	c := must(newClient(r.new, r.code))
 	r.t.Cleanup(c.member.Leave)
-	if g, err := c.redeem(r.t.Context(), []byte(password)); !errors.Is(err, want) || (g != nil) != (want == nil) {
+	if g, err := c.redeem(r.t.Context(), []byte(password), r.keepPassword); !errors.Is(err, want) || (g != nil) != (want == nil) {
 		r.t.Fatalf("got %v, want %v", err, want)
 	}
 	return c
@@ -118,7 +124,7 @@ func TestACodeExpires(t *testing.T) {
 func TestAStolenCodeDoesNotAttractThePassword(t *testing.T) {
 	inRow(t, lan, func(t *testing.T, r row) {
 		r.Cut(r.old, r.relay)
-		other := must(newOffer(r.relay, r.source))
+		other := must(newOffer(r.relay, r.source, nil))
 		other.member.Leave()
 		c := must(newClient(r.relay, r.code))
 		other.code, other.member, other.frames = r.code, c.member, c.frames
@@ -154,12 +160,13 @@ func TestTypedCodes(t *testing.T) {
 func FuzzRequests(f *testing.F) {
 	key := must(hpke.MLKEM768X25519().GenerateKey())
 	f.Add(must(identity.Marshal(message{Seq: 1, Op: opTexts, Offset: 2, Size: 9})))
+	f.Add(must(identity.Marshal(message{Share: maskOfNew.Bytes()})))
 	f.Add(compress([]byte("text")))
 	f.Add([]byte(codeOf(nil).text()))
 	f.Fuzz(func(t *testing.T, plain []byte) {
 		parseCode(string(plain))
 		_, _ = decompress(plain)
-		o := &offer{key: key, source: &testSource{}, state: "copying", session: new(code("").key())}
+		o := &offer{key: key, password: []byte("right"), source: &testSource{}, state: "copying", session: new(code("").key())}
 		for _, kind := range []byte{kindHello, kindRedeem, kindCall} {
 			if reply := o.answer(t.Context(), identity.AppendSeal([]byte{kind}, *o.session, plain, []byte{kind})); len(reply) > cascade.MaxControl {
 				t.Errorf("a reply of %d B", len(reply))

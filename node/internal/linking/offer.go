@@ -2,7 +2,9 @@ package linking
 
 import (
 	"context"
+	"crypto/hmac"
 	"crypto/hpke"
+	"crypto/rand"
 	"errors"
 	"sync"
 	"time"
@@ -32,6 +34,8 @@ type offer struct {
 	frames chan cascade.Frame
 
 	// Only run uses these.
+	password []byte              // while the code is unused, if it was made with the password
+	seed     [32]byte            // of the SPAKE2 secrets
 	verdicts map[[32]byte][]byte // by session key: a retransmission is not another guess
 	session  *[32]byte
 	seq      uint32
@@ -41,8 +45,9 @@ type offer struct {
 	state string
 }
 
-func newOffer(bus *cascade.Bus, s source) (o *offer, err error) {
-	o = &offer{source: s, state: wire.LinkWaiting, verdicts: map[[32]byte][]byte{}}
+func newOffer(bus *cascade.Bus, s source, password []byte) (o *offer, err error) {
+	o = &offer{source: s, password: password, state: wire.LinkWaiting, verdicts: map[[32]byte][]byte{}}
+	rand.Read(o.seed[:])
 	if o.key, err = hpke.MLKEM768X25519().GenerateKey(); err != nil {
 		return nil, err
 	}
@@ -86,6 +91,7 @@ func (o *offer) advance(to string) bool {
 // is answered too, so that its holder learns why it fails.
 func (o *offer) run(ctx context.Context) {
 	defer o.member.Leave()
+	defer o.forgetPassword()
 	defer o.advance(wire.LinkFailed)
 	end := time.NewTimer(codeLife)
 	defer end.Stop()
@@ -97,6 +103,9 @@ func (o *offer) run(ctx context.Context) {
 			return
 		case f := <-o.frames:
 			reply := o.answer(ctx, f.Data)
+			if o.status() != wire.LinkWaiting {
+				o.forgetPassword()
+			}
 			if reply == nil {
 				continue
 			}
@@ -114,8 +123,12 @@ func (o *offer) answer(ctx context.Context, frame []byte) []byte {
 			return seal(*o.session, kindCall+1, o.call(ctx, m))
 		}
 	}
-	if _, ok := open(o.code.key(), kindHello, frame); ok {
-		return seal(o.code.key(), kindHello+1, message{Key: o.key.PublicKey().Bytes()})
+	if m, ok := open(o.code.key(), kindHello, frame); ok {
+		reply := message{Key: o.key.PublicKey().Bytes()}
+		if len(o.password) > 0 && len(m.Share) == shareSize {
+			reply.Share, reply.Data = o.exchangeWith(m.Share).share, m.Share
+		}
+		return seal(o.code.key(), kindHello+1, reply)
 	}
 	if m, ok := open(o.code.key(), kindRedeem, frame); ok {
 		return o.redeem(ctx, m)
@@ -129,9 +142,9 @@ func (o *offer) redeem(ctx context.Context, m message) []byte {
 		return nil
 	}
 	key, err := sessionKey(r)
-	password, ok := open(key, kindRedeem, m.Data)
-	defer clear(password.Data)
-	if err != nil || !ok || password.Size > uint32(len(password.Data)) {
+	attempt, ok := open(key, kindRedeem, m.Data)
+	defer clear(attempt.Data)
+	if err != nil || !ok || attempt.Size > uint32(len(attempt.Data)) {
 		return nil
 	}
 	if verdict := o.verdicts[key]; verdict != nil {
@@ -141,7 +154,8 @@ func (o *offer) redeem(ctx context.Context, m message) []byte {
 	if o.status() != wire.LinkWaiting || o.source.allowed() != nil {
 		return refuse(refusedCode)
 	}
-	switch grant, err := o.source.grant(ctx, password.Data[:password.Size]); {
+	password, proof := o.passwordOf(attempt, key)
+	switch grant, err := o.source.grant(ctx, password); {
 	case errors.Is(err, chat.ErrPassword):
 		o.verdicts[key] = refuse(refusedPassword)
 		if len(o.verdicts) >= maxGuesses {
@@ -152,9 +166,34 @@ func (o *offer) redeem(ctx context.Context, m message) []byte {
 	case err != nil || !o.advance(wire.LinkCopying):
 		return refuse(refusedCode)
 	default:
-		o.session, o.verdicts[key] = &key, seal(key, kindRedeem+1, message{Grant: grant})
+		o.session, o.verdicts[key] = &key, seal(key, kindRedeem+1, message{Grant: grant, Proof: proof})
 	}
 	return o.verdicts[key]
+}
+
+// forgetPassword also replaces the seed. The difference of two shares with the same secret and
+// different passwords would allow offline guesses.
+func (o *offer) forgetPassword() {
+	clear(o.password)
+	rand.Read(o.seed[:])
+}
+
+// exchangeWith returns this node's side of the exchange that the new node's share begins.
+func (o *offer) exchangeWith(share []byte) spake {
+	return newSpake(false, o.code, o.password, identity.Derive(o.seed, label, share))
+}
+
+// passwordOf returns the password that an attempt contains or proves, and this node's proof. For a
+// wrong proof it returns a wrong password, so that the account counts it like any other guess.
+func (o *offer) passwordOf(attempt message, session [32]byte) (password, proof []byte) {
+	if attempt.Proof == nil {
+		return attempt.Data[:attempt.Size], nil
+	}
+	expected, own, ok := o.exchangeWith(attempt.Share).proofs(attempt.Share, session)
+	if !ok || !hmac.Equal(attempt.Proof, expected[:]) {
+		return []byte(rand.Text()), nil
+	}
+	return o.password, own[:]
 }
 
 // call runs an operation once, and returns a piece of its result.
