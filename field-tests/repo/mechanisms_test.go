@@ -64,6 +64,16 @@ var mechanisms = []mechanism{{
 		"offline/coresync/dev":    "a core for development",
 	},
 }, {
+	use:      "users.Service.OpenKeys, which counts wrong passwords",
+	patterns: compileAll(`Accounts\.OpenKeys\(`, ` chat\.OpenKeys\(`),
+	examples: []string{`h.Accounts.OpenKeys(ctx`, `= chat.OpenKeys(ctx`},
+	allowed: map[string]string{
+		"node/chat/":            "the implementation",
+		"node/home/":            "stores the keys",
+		"node/admin/devices.go": "reads the keystore again during a login that has passed the check",
+		"field-tests/":          "no part of a node",
+	},
+}, {
 	use:      "node/internal/sleep",
 	patterns: compileAll(`func (sleep|pause)\(ctx context\.Context, \w+ time\.Duration\)`),
 	examples: []string{`func sleep(ctx context.Context, d time.Duration) {`},

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/credentials"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
 )
@@ -69,6 +70,9 @@ func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
 	e, err := o.findEnrolment(q.Who)
 	if err != nil {
 		return Admitted{}, err
+	}
+	if credentials.LimitedToken(ctx) && (len(e.Users) > 1 || len(e.Nodes) > 1) {
+		return Admitted{}, credentials.NotByToken("decide who owns a join link that was used twice")
 	}
 	users, nodes, err := chooseCertificates(e, q)
 	if err != nil {

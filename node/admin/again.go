@@ -6,6 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/credentials"
 )
 
 // AddUser creates a user on this node, or issues a join link. If u.Again is set, the link gives
@@ -13,6 +14,9 @@ import (
 func (o *Office) AddUser(ctx context.Context, u NewUser) (out AddedUser, err error) {
 	q := UserRequest{Roster: o.Roster}
 	if u.Again {
+		if credentials.LimitedToken(ctx) {
+			return out, credentials.NotByToken("give a user new keys")
+		}
 		if q, err = o.rekeyRequest(&u); err != nil {
 			return out, err
 		}

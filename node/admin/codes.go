@@ -53,6 +53,9 @@ type Doors struct {
 	// Unlinker returns a function that removes a device without an admin, or nil if the device
 	// cannot be removed that way. Unlinker itself may be nil.
 	Unlinker func(roster.Device) func() error
+	// OpenKeys checks a user's password as a login does, counting wrong ones. If it is nil,
+	// nothing counts them.
+	OpenKeys func(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error)
 }
 
 // Page gives the URLs of the node's web app.
@@ -64,7 +67,12 @@ type Page interface {
 var _ AccountService = (*Accounts)(nil)
 
 // NewAccounts returns the account service of o's node.
-func NewAccounts(o *Office, d Doors) *Accounts { return &Accounts{Doors: d, office: o} }
+func NewAccounts(o *Office, d Doors) *Accounts {
+	if d.OpenKeys == nil {
+		d.OpenKeys = o.Home.Accounts.OpenKeys
+	}
+	return &Accounts{Doors: d, office: o}
+}
 
 // A setupCode is a prepared account that waits for its user to choose a password.
 type setupCode struct {

@@ -14,11 +14,11 @@ import (
 
 // ChangePassword is part of [AccountService].
 func (a *Accounts) ChangePassword(ctx context.Context, user identity.UserID, old, password []byte) error {
-	defer a.office.Home.Act()()
-	keys, err := a.office.Home.Accounts.OpenKeys(ctx, user, old)
+	keys, done, err := a.office.Home.ActAs(user, func() (chat.Keys, error) { return a.OpenKeys(ctx, user, old) })
 	if err != nil {
 		return err
 	}
+	defer done()
 	return a.setPassword(ctx, user, keys, old, password)
 }
 
@@ -48,11 +48,11 @@ func (a *Accounts) EndSheet(_ context.Context, user identity.UserID) error {
 // stores a recovery copy of the keystore, which the phrase decrypts.
 func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, password []byte) (Sheet, error) {
 	h := a.office.Home
-	defer h.Act()()
-	keys, err := h.Accounts.OpenKeys(ctx, user, password)
+	keys, done, err := h.ActAs(user, func() (chat.Keys, error) { return a.OpenKeys(ctx, user, password) })
 	if err != nil {
 		return Sheet{}, err
 	}
+	defer done()
 	sealed, err := chat.SealRecovery(user, keys)
 	if err != nil {
 		return Sheet{}, err

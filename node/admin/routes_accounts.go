@@ -118,7 +118,9 @@ func AccountRoutes(a AccountService) (t httpd.Table) {
 	t.Handle("POST /v1/password", httpd.Users, r.changePassword).Describe(httpd.Doc{
 		Summary: "Change your password", Request: wire.NewPassword{},
 		Text: "Takes `old` and `password`. The user's other sessions end, and the user's vault gets a new key. With " +
-			"`end_sheet`, the user's recovery phrase no longer unlocks anything on this node.",
+			"`end_sheet`, the user's recovery phrase no longer unlocks anything on this node. With `end_all`, the user's " +
+			"tokens, TAK certificates and codes on this node end, and so do linked devices. A hardened network implies both. " +
+			"Other devices that `GET /v1/credentials` lists without `linked` need an admin.",
 	})
 	t.Handle("POST /v1/recovery", httpd.Users, r.sheet).Describe(httpd.Doc{
 		Summary: "Create your recovery phrase", Request: wire.Password{}, Response: wire.Sheet{},
@@ -209,7 +211,7 @@ func (a accountRoutes) redeem(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Logins.Enter(w, r, user, in.Password)
+	return r.Logins.Reset(w, r, user, in.Password)
 }
 
 // changePassword is POST /v1/password.
@@ -237,6 +239,9 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) e
 		return err
 	}
 	r.Session.EndOthers()
+	if err := r.Logins.EndCredentials(r.User, in.EndAll); err != nil {
+		return err
+	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -282,5 +287,5 @@ func (a accountRoutes) restore(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Logins.Enter(w, r, done.User, in.Password)
+	return r.Logins.Reset(w, r, done.User, in.Password)
 }
