@@ -14,6 +14,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
+	"outrider/node/internal/credentials"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -122,6 +123,11 @@ func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err 
 	c, from, err := d.nextConfig(q)
 	if err != nil {
 		return out, err
+	}
+	if credentials.LimitedToken(ctx) {
+		if err := checkTokenChange(d.Rules.State(), policy.Base(from), c); err != nil {
+			return out, err
+		}
 	}
 	seen, err := d.previewChanges(c)
 	if err != nil {
@@ -244,6 +250,7 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 		c.Switches, c.KeepTracks = rest.Switches, rest.KeepTracks
 		c.Switches.Tag = ""               // a group without a tag uses that of "default"
 		c.Switches.MeshtasticBridges = "" // bridges belong to the rooms of "default"
+		c.Switches.Hardened = false       // only "default" has this option
 	}
 	if q.Back != nil {
 		old, err := earlierVersion(append(d.versionsOfOtherAdmins(issued), issued.versions()...), q.Group, *q.Back, highest)

@@ -301,7 +301,7 @@ func configError(err error) error {
 		return fmt.Errorf("%w: %w", apierr.ErrLink, err)
 	case errors.Is(err, policy.ErrWindow), errors.Is(err, policy.ErrMalformed):
 		return fmt.Errorf("%w: %w", err, chat.ErrInvalid)
-	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState), errors.Is(err, errReaderRole):
+	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState), errors.Is(err, chat.ErrRole):
 		return err
 	}
 	return apierr.FolderError(err)
