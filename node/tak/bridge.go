@@ -29,6 +29,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/credentials"
 	"outrider/node/internal/sleep"
 	"outrider/node/internal/space"
 	"outrider/node/maps"
@@ -62,6 +63,10 @@ type Deps struct {
 	// Options and Maps supply the device profiles. Both may be nil.
 	Options func(identity.UserID) policy.Switches
 	Maps    *maps.Folder
+
+	// Expiry refuses unused certificates, and Issued is told of each new one. Both may be nil.
+	Expiry *credentials.Expiry
+	Issued func(identity.UserID)
 }
 
 // Users lists the users whose keys are stored on this node.
@@ -223,6 +228,9 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	}
 	keys, err := chat.UnwrapKeys(user, c.Secret, raw[len(user):])
 	if err != nil {
+		return nil, atak.ErrRefused
+	}
+	if !b.use(c.Serial) {
 		return nil, atak.ErrRefused
 	}
 	keks, err := home.Inherit(b.clientPath(c.Serial), c.Secret)

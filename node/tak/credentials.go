@@ -28,7 +28,8 @@ type issued struct{ b *Bridge }
 
 func (i issued) Credentials(user identity.UserID) (out []credentials.Credential, err error) {
 	add := func(c wire.Credential) {
-		out = append(out, credentials.Credential{Credential: c, End: func() error { return i.end(user, c.ID) }})
+		connected := i.b.srv != nil && i.b.srv.Connected(c.ID)
+		out = append(out, credentials.Credential{Credential: c, Connected: connected, End: func() error { return i.end(user, c.ID) }})
 	}
 	if c, ok := i.b.invited.of(user); ok {
 		add(c)
@@ -45,6 +46,16 @@ func (i issued) Credentials(user identity.UserID) (out []credentials.Credential,
 		add(wire.Credential{ID: c.ID, Kind: kind, Since: c.Since})
 	}
 	return out, err
+}
+
+// use records the use of a certificate, and reports whether it is still valid. The node's own
+// certificate for feeds does not expire.
+func (b *Bridge) use(serial string) bool {
+	if b.node.Expiry.Use(serial, wire.CredentialTAK) {
+		return true
+	}
+	gateway, _ := b.gatewayCredential()
+	return gateway.Serial == serial
 }
 
 // end cancels an invitation or withdraws a certificate. It does both, because a one-time password

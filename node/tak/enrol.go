@@ -112,7 +112,11 @@ func (b *Bridge) keep(g grant) error {
 	if err := home.Introduce(b.clientPath(g.cred.Serial), g.cred.Secret); err != nil {
 		return err
 	}
-	return keep.Replace(b.clientPath(g.cred.Serial), append(g.user[:], g.wrap...))
+	err := keep.Replace(b.clientPath(g.cred.Serial), append(g.user[:], g.wrap...))
+	if err == nil && b.node.Issued != nil {
+		b.node.Issued(g.user)
+	}
+	return err
 }
 
 // clientHost returns the host to which clients should connect: the requested one, or else the best
