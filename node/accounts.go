@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"outrider/media"
 	"outrider/mesh/identity"
+	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/internal/access"
@@ -25,12 +27,42 @@ func (n *member) newGuard() *access.Guard {
 			_, err := credentials.SignOut(n.credentialSources(), user)
 			return err
 		},
+		EndAll: func(user identity.UserID, recovery bool) error {
+			return credentials.EndAll(n.credentialSources(), user, recovery)
+		},
 	})
 }
 
 // credentialSources are the parts that issue credentials, apart from the API's logins.
 func (n *member) credentialSources() credentials.Sources {
 	return credentials.Sources{n.tokens, n.bridge, n.linking, n.accounts}
+}
+
+func (n *member) newExpiry() *credentials.Expiry {
+	return credentials.OpenExpiry(credentials.ExpiryDeps{
+		Path: n.home.Place("tokens", "ages"), Shelf: n.home.Shelf(), Policies: n.rules, Log: n.log, Now: n.clock.Now, Elapsed: n.agent.Elapsed,
+	})
+}
+
+func (n *member) allCredentials() ([]credentials.Credential, error) {
+	return credentials.OfNode(n.home, credentials.Sources{n.tokens, n.bridge})
+}
+
+func (n *member) announcements(ctx context.Context, user identity.UserID) []wire.Announcement {
+	s, ok := n.chat.Session(user)
+	if !ok {
+		return nil
+	}
+	list, err := credentials.Announcements(ctx, n.expiry.Dated(n.credentialSources()), s, n.clock.Now())
+	if err != nil && !errors.Is(err, chat.ErrLocked) {
+		n.log.Warn("cannot list or record new credentials; check the disk", "err", err)
+	}
+	return list
+}
+
+// credentialIssued makes a user's clients reload the announcements.
+func (n *member) credentialIssued(user identity.UserID) {
+	n.hub.Update(user, chat.Update{Kind: chat.UpdateContact})
 }
 
 // deviceHere returns the device of an unlocked user: its id is encrypted with their keys.

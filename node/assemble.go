@@ -130,13 +130,14 @@ func (n *member) assembleChat() (err error) {
 	n.hosted = directory.Guarded{Local: directory.Local{Roster: n.roster, Rules: n.rules, Chat: n.chat}, Guard: n.guard}
 	n.typing = n.newTyping()
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
-	n.tokens = apitoken.Open(n.home, n.chat, int64(n.cfg.FreeFloor()))
+	n.expiry = n.newExpiry()
+	n.tokens = apitoken.Open(n.home, n.chat, int64(n.cfg.FreeFloor()), n.expiry)
 	n.pocket = n.newPocket()
 	if n.bridge, err = tak.NewService(n.takDeps(), n.box.Editor); err != nil {
 		return err
 	}
 	n.linking = n.newLinking()
-	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.listeners.Page, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker})
+	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.listeners.Page, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker, OpenKeys: n.chat.OpenKeys})
 	n.signOuts = credentials.OpenOrders(n.roster, n.credentialSources(), n.home.Place("signouts"), n.home.Shelf(), n.log)
 	n.where = n.newLiveShares()
 	return nil

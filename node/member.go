@@ -88,6 +88,7 @@ type member struct {
 	accounts *admin.Accounts
 	linking  *linking.Service
 	signOuts *credentials.Orders
+	expiry   *credentials.Expiry
 	guard    *access.Guard
 	admin    *admin.Office
 	audit    *audit.Service
@@ -152,6 +153,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.rotation.Run(ctx) })
 	g.Go(func() error { return n.signOuts.Run(ctx) })
+	g.Go(func() error { return n.expiry.Run(ctx, n.allCredentials) })
 	g.Go(func() error { return n.guard.Run(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.time.Watch(ctx) })

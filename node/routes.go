@@ -65,6 +65,7 @@ func (n *member) server() *api.Server {
 	c.Shut = n.unlocks.Shut
 	c.CatchUp = n.control.Await
 	c.Standing = n.hosted.Standing
+	c.Announcements = n.announcements
 	c.Guard, c.Tokens = n.guard, &api.Tokens{Store: n.tokens, Unlock: n.unlockByToken}
 	c.Features = append(c.Features,
 		api.Mount(n.routes()),
@@ -73,8 +74,11 @@ func (n *member) server() *api.Server {
 		api.ServeCameras(n.cameras),
 		api.ServeCarrier(n.drives),
 		api.ServeConferences(n.calls.Conferences()),
-		api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: n.policies().People, Audit: n.audit.Page, Log: n.log}),
-		api.ServeCredentials(n.credentialSources(), n.accounts.FindUser),
+		api.ServeConsole(console.Deps{
+			Home: n.home, Office: n.admin, Roster: n.roster, People: n.policies().People, Audit: n.audit.Page, Log: n.log,
+			ChangePassword: n.admin.ChangeAdminPassword, Guard: n.guard, Expiry: n.expiry,
+		}),
+		api.ServeCredentials(n.expiry.Dated(n.credentialSources()), n.accounts.FindUser),
 		api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		api.ServeOpenAPI(),
 		serveVerification(n.chat),

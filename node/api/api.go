@@ -34,6 +34,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
+	"outrider/node/api/wire"
 	"outrider/node/archive"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
@@ -75,6 +76,8 @@ type Config struct {
 	Guard *access.Guard
 	// Tokens adds users' API tokens and remembered browsers. It may be nil.
 	Tokens *Tokens
+	// Announcements lists the credentials that a logged-in user is told of. It may be nil.
+	Announcements func(context.Context, identity.UserID) []wire.Announcement
 	// Position is where the node is; nil while it is enrolling.
 	Position Position
 	// Features add the routes that not every node has: see [Mount] and the Serve functions.
@@ -155,7 +158,7 @@ func New(cfg Config) *Server {
 	in := newLogins(cfg)
 	s := &Server{cfg: cfg, gate: listen.NewGate(cfg.Hosts, cfg.HostAllowed), logins: in, router: newRouter(in, cfg)}
 	always := []Feature{
-		in.add, peopleRoutes{}.add, messageRoutes{}.add, roomRoutes{}.add,
+		in.add, peopleRoutes{cfg.Announcements}.add, messageRoutes{}.add, roomRoutes{}.add,
 		fileRoutes{most: cfg.MaxFile, progress: cfg.Timeouts.Progress, log: cfg.Log}.add, s.router.streams.add,
 		Mount(status.Routes(cfg.Node, cfg.Chat, cfg.OldDevice), live.Routes(cfg.Position), archive.NoticeRoutes()),
 	}

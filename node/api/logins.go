@@ -47,7 +47,7 @@ func newLogins(cfg Config) *logins {
 		l.guard.OnRefusal(l.sessions.refuse)
 	}
 	if cfg.Tokens != nil {
-		l.tokens = newAPITokens(*cfg.Tokens, l.sessions, l.hub, l.attempts)
+		l.tokens = newAPITokens(*cfg.Tokens, l.sessions, l.hub, l.attempts, l.guard)
 		l.browsers = newBrowsers(l.tokens, l.guard, cfg.Log)
 	}
 	l.callers = callers{sessions: l.sessions, standing: cfg.Standing, tokens: l.tokens, browsers: l.browsers}
@@ -172,6 +172,7 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	if browser {
 		// A browser gets only a cookie, so that its scripts never see the token.
 		http.SetCookie(w, sessionCookie(r.Request, token, int(l.sessions.limit/time.Second)))
+		l.markBrowser(w, r, ses.id)
 	} else {
 		out.Token = token
 	}
@@ -181,18 +182,23 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 // Enter logs in a user whose password was just set, and writes the response as Start does. The
 // user's earlier sessions and API tokens end.
 func (l *logins) Enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
-	l.sessions.endUser(user, nil)
-	if l.tokens != nil {
-		if _, err := credentials.SignOut(l.tokens.store, user); err != nil {
-			return err
-		}
-	}
-	u, err := l.chat.Login(r.Context(), user.String(), []byte(password))
+	u, err := l.loginAfresh(r, user, password)
 	if err != nil {
 		return err
 	}
 	l.Start(w, r, u)
 	return nil
+}
+
+// loginAfresh ends a user's sessions and API tokens, and unlocks the keys again.
+func (l *logins) loginAfresh(r *httpd.Request, user identity.UserID, password string) (User, error) {
+	l.sessions.endUser(user, nil)
+	if l.tokens != nil {
+		if _, err := credentials.SignOut(l.tokens.store, user); err != nil {
+			return nil, err
+		}
+	}
+	return l.chat.Login(r.Context(), user.String(), []byte(password))
 }
 
 // session is GET /v1/session.

@@ -1,17 +1,22 @@
 package api
 
 import (
+	"context"
 	"net/http"
+	"strings"
 
 	"outrider/mesh/identity"
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/apitoken"
 	"outrider/node/internal/httpd"
 )
 
 // peopleRoutes serves the endpoints that list users and manage trust in their keys.
-type peopleRoutes struct{}
+type peopleRoutes struct {
+	announcements func(context.Context, identity.UserID) []wire.Announcement // Config.Announcements
+}
 
 func (p peopleRoutes) add(m *router) {
 	m.Handle("GET /v1/users", httpd.Users, p.users, httpd.PerItem("guests")).Describe(httpd.Doc{
@@ -23,7 +28,10 @@ func (p peopleRoutes) add(m *router) {
 			"person. `verified` says that the caller has done so. The first key seen for a person is trusted. When another " +
 			"replaces it, as after a new enrolment or an impersonation, `key_changed` is true until the caller takes note. " +
 			"`frozen` says that the user's join link was used twice: the user's messages are not accepted until an admin " +
-			"resolves the conflict.",
+			"resolves the conflict.\n\n" +
+			"`announcements` lists the caller's new devices, tokens and TAK certificates, and with `contact` the new devices " +
+			"of verified users. Each stays for 14 days after it was first listed. One with `expiring` expires within a week. " +
+			"API tokens get no announcements.",
 	})
 	m.Handle("POST /v1/users/{id}/key", httpd.Active, p.trustKey).Describe(httpd.Doc{
 		Summary: "Verify a user's key", Request: wire.Trust{}, Response: wire.User{},
@@ -37,14 +45,17 @@ func (p peopleRoutes) add(m *router) {
 	})
 }
 
-func (peopleRoutes) users(w http.ResponseWriter, r *httpd.Request) error {
+func (p peopleRoutes) users(w http.ResponseWriter, r *httpd.Request) error {
 	people, err := r.Session.People(r.Context())
 	if err != nil {
 		return err
 	}
 	out := wire.Users{Users: make([]wire.User, len(people))}
-	for i, p := range people {
-		out.Users[i] = userView(p)
+	for i, person := range people {
+		out.Users[i] = userView(person)
+	}
+	if token, _ := tokenOf(r.Request); p.announcements != nil && !strings.HasPrefix(token, apitoken.Prefix) {
+		out.Announcements = p.announcements(r.Context(), r.User)
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil

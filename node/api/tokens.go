@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/access"
 	"outrider/node/internal/apitoken"
 	"outrider/node/internal/httpd"
 )
@@ -29,18 +31,19 @@ type apiTokens struct {
 	sessions *sessions
 	hub      *Hub
 	attempts attempts
+	guard    *access.Guard // may be nil
 
 	mu   sync.Mutex          // held from checking a token to starting its session, so that a revocation finds it
 	open map[string]*session // by token id
 }
 
-func newAPITokens(c Tokens, table *sessions, hub *Hub, a attempts) *apiTokens {
-	t := &apiTokens{store: c.Store, unlock: c.Unlock, sessions: table, hub: hub, attempts: a, open: map[string]*session{}}
+func newAPITokens(c Tokens, table *sessions, hub *Hub, a attempts, guard *access.Guard) *apiTokens {
+	t := &apiTokens{store: c.Store, unlock: c.Unlock, sessions: table, hub: hub, attempts: a, guard: guard, open: map[string]*session{}}
 	c.Store.OnRevoke(t.endSession)
 	return t
 }
 
-var errBadAPIToken = httpd.Fail(http.StatusUnauthorized, "bad_token", "the API token is unknown or was revoked", "create another with: outrider user token LABEL; for a phone app, under More, Phone apps")
+var errBadAPIToken = httpd.Fail(http.StatusUnauthorized, "bad_token", "the API token is unknown, has expired or was revoked", "create another with: outrider user token LABEL; for a phone app, under More, Phone apps")
 
 func (t *apiTokens) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 	var in wire.NewAPIToken
@@ -74,12 +77,15 @@ func (t *apiTokens) confirmed(r *httpd.Request, password string, issue func() (i
 	if err == nil && !r.Session.Alive() { // a sign-out during the password check has missed this token
 		return errors.Join(httpd.ErrNoSession, t.store.Erase(id))
 	}
+	if err == nil {
+		t.hub.Update(r.User, chat.Update{Kind: chat.UpdateContact}) // clients reload the announcements
+	}
 	return err
 }
 
-func (l *logins) IssueAppToken(r *httpd.Request, in wire.NewAPIToken) (out wire.APIToken, err error) {
+func (l *logins) IssueAppToken(r *httpd.Request, in wire.NewAPIToken, sendOnly bool) (out wire.APIToken, err error) {
 	err = l.tokens.confirmed(r, in.Password, func() (id string, err error) {
-		out, err = l.tokens.store.IssueApp(r.Context(), r.User, in)
+		out, err = l.tokens.store.IssueApp(r.Context(), r.User, in, sendOnly)
 		return out.ID, err
 	})
 	return out, err
@@ -104,7 +110,9 @@ func (t *apiTokens) session(r *http.Request, route httpd.Route) (*session, error
 	if t == nil || byCookie || !strings.HasPrefix(token, apitoken.Prefix) {
 		return nil, nil
 	}
-	return t.admit(r, token, wire.CredentialAPIToken, func(g apitoken.Grant) error { return httpd.UserScopes.Require(g.Scope, route.Pattern) })
+	return t.admit(r, token, wire.CredentialAPIToken, func(g apitoken.Grant) error {
+		return cmp.Or(httpd.UserScopes.Require(g.Scope, route.Pattern), t.guard.AdmitToken(g.User, route.Pattern))
+	})
 }
 
 func (t *apiTokens) admit(r *http.Request, token, kind string, allow func(apitoken.Grant) error) (*session, error) {
@@ -138,6 +146,9 @@ func (t *apiTokens) resume(ctx context.Context, token, kind string, allow func(a
 	table := t.sessions
 	if ses := t.open[grant.ID]; ses != nil && table.alive(ses) {
 		if _, err := ses.user.Talk().Items().Everybody(ctx); !errors.Is(err, chat.ErrLocked) {
+			if grant.SendOnly() {
+				table.renew(ses) // it could not unlock the keys for another
+			}
 			return ses, nil
 		}
 		table.end(ses) // the keys were locked just as it began
@@ -151,6 +162,13 @@ func (t *apiTokens) resume(ctx context.Context, token, kind string, allow func(a
 	defer table.mu.Unlock()
 	ses.byToken, t.open[grant.ID] = true, ses
 	return ses, nil
+}
+
+// renew starts the lifetime of a session again.
+func (t *sessions) renew(s *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.created = t.now()
 }
 
 func (t *apiTokens) endSession(id string) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/credentials"
 	"outrider/node/internal/httpd"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
@@ -20,7 +22,9 @@ import (
 )
 
 // Routes returns the endpoints of this package.
-func (c *Console) Routes() httpd.Table { return append(c.sessionRoutes(), c.adminRoutes()...) }
+func (c *Console) Routes() httpd.Table {
+	return slices.Concat(c.sessionRoutes(), c.adminRoutes(), c.passwordRoutes())
+}
 
 // sessionRoutes returns the routes that log the admin in and out. They are public, because
 // their handlers check the admin's password or session themselves.
@@ -63,7 +67,7 @@ func (c *Console) adminRoutes() (t httpd.Table) {
 	t.Handle("POST /v1/admin/second/confirm", httpd.Admins, c.withKey(sessionSuffices, c.confirmSecond)).Describe(httpd.Doc{
 		Summary: "Turn 2FA on", Request: wire.AdminAct{}, Response: wire.NewSecond{},
 		Text: "Takes `admin_password` and `code`, and `time` if the app's clock differs from the node's. Returns ten backup " +
-			"codes in `paper`.",
+			"codes in `paper`. In a hardened network, tokens with scopes end.",
 	})
 	t.Handle("POST /v1/admin/second/end", httpd.Admins, c.withKey(needsTypedPassword, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() })).Describe(httpd.Doc{
 		Summary: "Turn 2FA off", Request: wire.AdminAct{},
@@ -80,7 +84,7 @@ func (c *Console) adminRoutes() (t httpd.Table) {
 	})
 	t.Handle("GET /v1/admin/tokens", httpd.Admins, httpd.JSON(c.tokens)).Describe(httpd.Doc{
 		Summary: "List admin tokens", Response: wire.AdminTokens{},
-		Text: "Returns `tokens`, each with `label` and `made`.",
+		Text: "Returns `tokens`, each with `label` and `made`, and in a hardened network `expires`.",
 	})
 	t.Handle("POST /v1/admin/tokens", httpd.Admins, c.withKey(sessionSuffices, c.newToken)).Describe(httpd.Doc{
 		Summary: "Create an admin token", Request: wire.AdminAct{}, Response: wire.AdminToken{},
@@ -214,6 +218,11 @@ func (c *Console) confirmSecond(in wire.AdminAct, _ home.Signer) (any, error) {
 	if errors.Is(err, warden.ErrNotBegun) {
 		err = apiError(http.StatusConflict, "wrong_state", err.Error(), "")
 	}
+	if err == nil && c.Guard.Hardened() { // they were made without this factor, and would bypass it
+		if err := c.warden.RevokeTokens(func(t warden.Token) bool { return t.Scope != "" }); err != nil {
+			c.Log.Error("2FA is on, but earlier admin tokens remain; revoke them", "err", err) // the backup codes must still be shown
+		}
+	}
 	return wire.NewSecond{Paper: paper}, err
 }
 
@@ -221,7 +230,7 @@ func (c *Console) tokens(*httpd.Request) (any, error) {
 	list, err := c.warden.Tokens()
 	out := wire.AdminTokens{Tokens: []wire.AdminToken{}}
 	for _, t := range list {
-		out.Tokens = append(out.Tokens, wire.AdminToken{Label: t.Label, Scope: t.Scope, Made: wire.At(time.Unix(t.Made, 0))})
+		out.Tokens = append(out.Tokens, wire.AdminToken{Label: t.Label, Scope: t.Scope, Made: wire.At(time.Unix(t.Made, 0)), Expires: c.Expiry.Date(t.ID(), credentials.AdminToken)})
 	}
 	return out, err
 }
@@ -243,7 +252,11 @@ func (c *Console) newToken(in wire.AdminAct, by home.Signer) (any, error) {
 	if errors.Is(err, warden.ErrTokenLabel) || errors.Is(err, warden.ErrTokens) {
 		err = apiError(http.StatusConflict, "wrong_state", err.Error(), "")
 	}
-	return wire.AdminToken{Label: in.Label, Scope: in.Scope, Token: token}, err
+	out := wire.AdminToken{Label: in.Label, Scope: in.Scope, Token: token}
+	if t, ok := c.warden.Token(token); ok {
+		out.Expires = c.Expiry.Date(t.ID(), credentials.AdminToken)
+	}
+	return out, err
 }
 
 func (c *Console) revokeToken(in wire.AdminAct, _ home.Signer) (any, error) {

@@ -29,6 +29,8 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/access"
+	"outrider/node/internal/credentials"
 	"outrider/node/internal/httpd"
 	"outrider/node/warden"
 )
@@ -65,6 +67,12 @@ type Deps struct {
 	// Audit reads the combined audit log of all admins. If Audit or its result is nil, this
 	// node's own log is shown.
 	Audit func(before int64, limit int) (*wire.AdminRecord, error)
+
+	// ChangePassword replaces the admin password. If it is nil, there is no such endpoint.
+	ChangePassword func(ctx context.Context, old, password []byte) error
+	// Guard and Expiry apply the rules of a hardened network to tokens. Both may be nil.
+	Guard  *access.Guard
+	Expiry *credentials.Expiry
 }
 
 // Door holds the facilities of the API server that a Console uses.
@@ -144,7 +152,7 @@ func invalid(format string, args ...any) *wire.Error {
 }
 
 var (
-	errNoSession     = apiError(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
+	errNoSession     = apiError(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token has expired or was revoked", "log in again at /admin/")
 	errTLSRequired   = apiError(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider web` prints")
 	errMissingHeader = apiError(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
 )
@@ -200,6 +208,9 @@ func (c *Console) serveToken(w http.ResponseWriter, r *http.Request, next http.H
 	if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.adminRemoved(by) {
 		return errNoSession
 	}
+	if !c.Expiry.Use(t.ID(), credentials.AdminToken) {
+		return errNoSession
+	}
 	pattern := r.Method + " " + r.URL.EscapedPath()
 	if t.Scope == "" || httpd.AdminScopes.Of(pattern) == "" {
 		next.ServeHTTP(w, asOperator(r, httpd.AdminToken))
@@ -209,6 +220,9 @@ func (c *Console) serveToken(w http.ResponseWriter, r *http.Request, next http.H
 		return err
 	}
 	r = r.WithContext(t.With(r.Context(), secret))
+	if c.Guard.LimitsTokens() {
+		r = r.WithContext(credentials.WithLimitedToken(r.Context()))
+	}
 	c.serveAudited(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaToken, From: t.Label}, nil)
 	return nil
 }
