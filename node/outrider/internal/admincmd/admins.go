@@ -25,7 +25,7 @@ func AdminCmd(a *cli.App) *cobra.Command {
 recovery phrase, the 24 words that encode its root key. Both work offline.`,
 		Example: "  outrider admin sheet\n  outrider admin add --role invite\n  outrider admin remove founder",
 	}
-	c.AddCommand(adminListCmd(a), adminSheetCmd(a), adminAddCmd(a), adminRemoveCmd(a), twoFactorCmd(a), auditLogCmd(a), adminLocksCmd(a), adminTokenCmd(a))
+	c.AddCommand(adminListCmd(a), adminSheetCmd(a), adminAddCmd(a), adminRemoveCmd(a), adminPasswordCmd(a), twoFactorCmd(a), auditLogCmd(a), adminLocksCmd(a), adminTokenCmd(a))
 	return c
 }
 

@@ -135,7 +135,9 @@ log. With --scope it can also sign with the admin key, without password or 2FA:
 
   users      add, admit and renew users, and give them new keys
   revoke     revoke users and nodes, and sign users out
-  policies   issue policies`,
+  policies   issue policies
+
+After "outrider network harden", tokens expire and have fewer powers.`,
 		Example:     "  outrider admin token wallboard\n  outrider admin token personnel --scope users,revoke\n  outrider admin token wallboard --revoke",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
@@ -155,7 +157,7 @@ log. With --scope it can also sign with the admin key, without password or 2FA:
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/admin/tokens", nil, &all, func() {
 				var rows [][]string
 				for _, t := range all.Tokens {
-					rows = append(rows, []string{t.Label, cli.When(t.Made.Time), cmp.Or(t.Scope, "read-only")})
+					rows = append(rows, []string{t.Label, cli.When(t.Made.Time) + cli.ExpiryNote(t.Expires), cmp.Or(t.Scope, "read-only")})
 				}
 				a.TableOr("no token", []string{"LABEL", "MADE", "SCOPE"}, rows)
 			})

@@ -12,11 +12,11 @@ import (
 func NetworkCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
-		Short:   "Create a network",
-		Long:    "Network creates a new network with this node as its first member.",
+		Short:   "Create or harden a network",
+		Long:    "Network creates a new network with this node as its first member, or turns on\nthe stricter rules for credentials.",
 		Example: "  outrider network create eagle",
 	}
-	c.AddCommand(networkCreateCmd(a))
+	c.AddCommand(networkCreateCmd(a), networkHardenCmd(a))
 	return c
 }
 

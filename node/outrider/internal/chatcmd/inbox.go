@@ -88,6 +88,7 @@ func listConversations(ctx context.Context, a *cli.App) error {
 			return slices.ContainsFunc(out.Conversations, func(c wire.Conversation) bool { return c.With.ID == p.ID })
 		})
 		heldNotes(ctx, a, c, func(wire.Person) bool { return true })
+		a.Announce(ctx, c)
 	})
 }
 

@@ -131,6 +131,9 @@ func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
+	if err := harden(ctx, h, secret); err != nil {
+		return r, err
+	}
 	words, err := keys.Sheet(ctx, secret)
 	return Result{User: user.String(), Words: words}, err
 }

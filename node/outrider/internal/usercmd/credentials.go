@@ -76,17 +76,38 @@ func showCredentials(a *cli.App, list []wire.Credential) {
 	a.TableOr("no credentials", []string{"ID", "KIND", "SINCE", "LAST USED", "EXPIRES", "FROM"}, rows)
 }
 
-// warnOfTAKClients follows a password change, which does not end their certificates.
-func warnOfTAKClients(ctx context.Context, a *cli.App) {
+// ownCredentials returns none after an error, which must not fail a password change.
+func ownCredentials(ctx context.Context, a *cli.App) []wire.Credential {
 	var out wire.Credentials
 	if c, err := a.Client(); err == nil {
-		_, _ = c.Call(ctx, http.MethodGet, "/v1/credentials", nil, &out) // the change has succeeded either way
+		_, _ = c.Call(ctx, http.MethodGet, "/v1/credentials", nil, &out)
 	}
-	if slices.ContainsFunc(out.Credentials, func(c wire.Credential) bool { return c.Kind == wire.CredentialTAK }) {
+	return out.Credentials
+}
+
+// showRemainingAccess says what still has access after a password change, and how to end it.
+func showRemainingAccess(a *cli.App, before, after []wire.Credential) {
+	has := func(list []wire.Credential, kind string) bool {
+		return slices.ContainsFunc(list, func(c wire.Credential) bool { return c.Kind == kind })
+	}
+	if has(after, wire.CredentialTAK) {
 		a.Printf("your TAK clients keep their access; to end it: outrider user credentials --end-all\n")
 	}
-	if slices.ContainsFunc(out.Credentials, func(c wire.Credential) bool { return c.Kind == wire.CredentialAPIToken }) {
+	if has(after, wire.CredentialPhoneApp) {
+		a.Printf("your phone apps keep their access; to end it: outrider user credentials --end-all\n")
+	}
+	if has(after, wire.CredentialAPIToken) {
 		a.Printf("your API tokens stay valid; to list them: outrider user token\n")
+	}
+	if has(before, wire.CredentialRecovery) && !has(after, wire.CredentialRecovery) {
+		a.Printf("your recovery phrase no longer restores your messages; unless it may be stolen, run: outrider user sheet\n")
+	}
+	for _, c := range after {
+		if c.Linked {
+			a.Printf("a linked device still reads your messages; to end it: outrider user credentials --end %s\n", cli.Clean(c.ID))
+		} else if c.Kind == wire.CredentialDevice && !c.Current {
+			a.Printf("another device still reads your messages; an admin ends it with: outrider revoke device %s\n", cli.Clean(c.ID))
+		}
 	}
 }
 

@@ -135,18 +135,20 @@ func showCode(a *cli.App, c wire.Code) {
 
 func userPasswordCmd(a *cli.App) *cobra.Command {
 	var oldFile, newFile string
-	var endSheet bool
+	var endSheet, endAll bool
 	c := &cobra.Command{
 		Use:   "password",
 		Short: "Change your password",
 		Long: `Password sets a new password of at least 12 characters and re-keys your messages
 on this node. The old password no longer decrypts them, even with an old copy of
-the keystore. Your other sessions end.
+the keystore. Your other sessions end. If someone may know the old password, add
+--end-all: your tokens, TAK certificates and linked devices end too. A hardened
+network implies --end-all and --end-sheet.
 
 Anyone who had both the old password and a copy of this disk also has your
 recovery phrase. --end-sheet stops the phrase from decrypting the messages here.
 Only a new key (outrider user code) stops them from impersonating you.`,
-		Example:     "  outrider user password\n  outrider user password --end-sheet\n  outrider user password --old-password-file old.pw --password-file new.pw",
+		Example:     "  outrider user password\n  outrider user password --end-all --end-sheet\n  outrider user password --old-password-file old.pw --password-file new.pw",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitBusy),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -158,13 +160,15 @@ Only a new key (outrider user code) stops them from impersonating you.`,
 			if err != nil {
 				return err
 			}
-			q := wire.NewPassword{Old: string(old), Password: string(p), EndSheet: endSheet}
+			q := wire.NewPassword{Old: string(old), Password: string(p), EndSheet: endSheet, EndAll: endAll}
+			before := ownCredentials(cmd.Context(), a)
 			return a.Do(cmd.Context(), http.MethodPost, "/v1/password", q, nil, func() {
 				a.Printf("the password is changed\n")
-				warnOfTAKClients(cmd.Context(), a)
+				showRemainingAccess(a, before, ownCredentials(cmd.Context(), a))
 			})
 		},
 	}
+	c.Flags().BoolVar(&endAll, "end-all", false, "also end your tokens, TAK certificates and linked devices")
 	c.Flags().BoolVar(&endSheet, "end-sheet", false, "stop the recovery phrase from decrypting messages on this node")
 	cli.PasswordFlag(c, &oldFile, "old-password-file", "the current password")
 	cli.PasswordFlag(c, &newFile, "password-file", "the new password")

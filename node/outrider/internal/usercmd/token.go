@@ -23,7 +23,7 @@ func userTokenCmd(a *cli.App) *cobra.Command {
 		Long: `Token lists your API tokens or, with a label, creates one and prints it once. A
 program sends it as "Authorization: Bearer TOKEN", or sets OUTRIDER_TOKEN. It
 acts as you on this node, across restarts, until it is revoked or you are signed
-out. Its scopes limit what it can do:
+out. In a hardened network it also expires. Its scopes limit what it can do:
 
   read    receive and search messages and files
   send    send messages and files
@@ -80,7 +80,7 @@ func showUserTokens(a *cli.App, tokens []wire.Credential) error {
 	return a.Answer(raw, func() {
 		var rows [][]string
 		for _, t := range tokens {
-			rows = append(rows, []string{t.Label, t.Scope, cli.When(t.Since.Time)})
+			rows = append(rows, []string{t.Label, t.Scope, cli.When(t.Since.Time) + cli.ExpiryNote(t.Expires)})
 		}
 		a.TableOr("no token", []string{"LABEL", "SCOPE", "MADE"}, rows)
 	})
