@@ -322,6 +322,9 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/place/bearing.mjs" {
 			code = strings.ReplaceAll(code, "localStorage.", "") // the unit and the north of bearings
 		}
+		if name == "static/credentials/announcements.mjs" {
+			code = strings.ReplaceAll(code, "localStorage.", "") // hashes of the notices that were dismissed
+		}
 		if name == "static/alerts/notify.mjs" {
 			code = strings.ReplaceAll(code, "serviceWorker?.getRegistration(", "") // phones notify through it alone
 		}

@@ -65,6 +65,10 @@ func TestAPersonMovesToAnotherNode(t *testing.T) {
 
 	old.Tap(`[data-nav="more"]`, "")
 	old.Tap("#more-link", "Link another node")
+	old.Shows("#link-own-password", "")
+	old.Must(old.Fill("#link-own-password", scenario.UserPassword))
+	old.Judge("link-password")
+	old.Tap("#link-show", "")
 	old.Shows("#link-state", "Works once")
 	old.Judge("link-code")
 	photo := filepath.Join(t.TempDir(), "code.png")
@@ -86,6 +90,15 @@ func TestAPersonMovesToAnotherNode(t *testing.T) {
 	s.Shows("#link-state", "copied: 2")
 	old.Shows("#link-state", "both nodes")
 	s.Judge("link-done")
+	old.Tap("dialog .close", "")
+	old.Tap(`[data-nav="chats"]`, "")
+	old.Shows("#announcements", "New access to your account: Device")
+	old.Judge("link-announced")
+	old.Tap("#announcements button", "That was me") // the TAK certificate
+	old.Lacks("#announcements", "TAK")
+	old.Reload()
+	old.Shows("#announcements", "Device")
+	old.Lacks("#announcements", "TAK")
 
 	// The content policy lets no script fetch a blob's address.
 	rig.Eval[bool](s, `((make) => { URL.createObjectURL = (b) => make(window.saved = b); })(URL.createObjectURL), addEventListener('click', (e) => e.target.download && e.preventDefault()), true`)
@@ -112,4 +125,38 @@ func TestAPersonMovesToAnotherNode(t *testing.T) {
 	s.Tap("#credentials-confirm", "End")
 	s.Shows(`[data-kind="device"]`, "in use here")
 	s.Lacks(`[data-kind="device"] button`, "")
+}
+
+func TestAStolenPasswordIsNoticedAndChanged(t *testing.T) {
+	alice, bob := rig.Two(t)
+	alice.Run("send", "bob", "hello")
+	bob.Has("alice", "hello")
+	own := bob.Phone()
+	// Like one of release 3, a code that is made without the password takes no proof.
+	code := rig.Eval[string](own, `fetch('/v1/linking/code', {method: 'POST', headers: {'X-Outrider': '1'}}).then((r) => r.json()).then((r) => r.code)`)
+	s := rig.Window(t, browser.PageOptions{Width: 360, Height: 740, Mobile: true})
+	s.Must(s.Open(alice.PageURL()))
+	s.Tap("#login-link", "")
+	s.Shows("#link-code", "")
+	s.Must(s.Fill("#link-code", code))
+	s.Must(s.Fill("#link-password", scenario.UserPassword))
+	s.Tap("#link-submit", "")
+	s.Shows("#link-error", "would see your password")
+	s.Judge("link-consent")
+	s.Tap("#link-send", "")
+	s.Tap("#link-submit", "")
+	s.Shows("#link-state", "copied: 1")
+
+	own.Shows("#announcements a", "Not me")
+	own.Must(own.Show(rig.Eval[string](own, `document.querySelector('#announcements a').href`), "the form", `!!document.querySelector('#door-old')`))
+	own.Must(own.Fill("#door-old", scenario.UserPassword))
+	for _, field := range []string{"#door-password", "#door-again"} {
+		own.Must(own.Fill(field, "a password that only he knows"))
+	}
+	own.Tap("#door-form-submit", "")
+	own.Shows("#door-changed", "is changed")
+	own.Fits("password-changed")
+	if got := strings.Count(bob.Run("--json", "user", "credentials", "bob"), `"kind":"device"`); got != 1 {
+		t.Errorf("got %d devices after the change, want 1", got)
+	}
 }

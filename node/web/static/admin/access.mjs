@@ -5,6 +5,7 @@ import { h } from '../lib/dom.mjs';
 import { LANGUAGES, currentLanguage, fullTime, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, session, signed } from './calls.mjs';
+import { hardenCard, passwordCard } from './harden.mjs';
 import { copyKey, printKey, qr } from './paper.mjs';
 import { act, actions, button, card, chip, choice, confirm, done, field, form, line, live, mend, named, notice, proofForm, quiet, screen, sheet } from './parts.mjs';
 
@@ -52,9 +53,9 @@ function newToken() {
   }));
 }
 
-/** @param {{ tokens: { label: string, made: string, scope?: string }[] }} all */
+/** @param {{ tokens: { label: string, made: string, scope?: string, expires?: string }[] }} all */
 const tokensCard = (all) => card(t('admin.tokens'), quiet(t('admin.tokens.about')),
-  all.tokens.length ? h('ul', { class: 'lines', id: 'tokens' }, all.tokens.map((k, i) => h('li', h('span', { id: `token-${i}` }, h('span', { class: 'strong' }, named(k.label)), k.scope ? ` (${k.scope}) ` : ' ', h('span', { class: 'quiet' }, fullTime(k.made))),
+  all.tokens.length ? h('ul', { class: 'lines', id: 'tokens' }, all.tokens.map((k, i) => h('li', h('span', { id: `token-${i}` }, h('span', { class: 'strong' }, named(k.label)), k.scope ? ` (${k.scope}) ` : ' ', h('span', { class: 'quiet' }, k.expires ? t('admin.token.expires', { when: fullTime(k.expires) }) : fullTime(k.made))),
     button(t('admin.revoke'), () => confirm(t('admin.revoke'), [h('p', named(k.label))], () => act('/admin/tokens/revoke', { label: k.label }).then(() => t('admin.done'))), { id: `token-end-${i}`, kind: 'danger', 'aria-describedby': `token-${i}` })))) : null,
   actions(button(t('admin.token.new'), newToken, { id: 'token-new', sign: 'plus' })));
 
@@ -66,4 +67,5 @@ function appearanceCard() {
   return card(t('admin.looks'), theme.el, language.el);
 }
 
-export const accessScreen = () => screen(t('admin.nav.access'), live(() => get('/admin/second'), twoFactorCard).el, live(() => get('/admin/locks'), lockoutsCard).el, live(() => get('/admin/tokens'), tokensCard).el, appearanceCard());
+export const accessScreen = () => screen(t('admin.nav.access'), live(() => get('/admin/second'), twoFactorCard).el, hardenCard(), passwordCard(),
+  live(() => get('/admin/locks'), lockoutsCard).el, live(() => get('/admin/tokens'), tokensCard).el, appearanceCard());

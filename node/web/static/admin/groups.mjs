@@ -24,7 +24,7 @@ const GROUP_NAME = /^[a-z0-9][a-z0-9-]*$/;
 const MAX_LOGO = 8192; // policy.MaxLogo
 const PNG = /^iVBORw0KGgo.*/; // in base64
 const COLOURS = ['grey', 'green', 'purple', 'blue', 'red', 'orange', 'yellow']; // policy.Colours
-const NETWORK_WIDE = ['sso-provider', 'login-text', 'login-logo'];
+const NETWORK_WIDE = ['hardened', 'sso-provider', 'login-text', 'login-logo'];
 
 const title = (/** @type {string} */ group) => (group === DEFAULT_GROUP ? t('admin.group.default') : named(group));
 const switchName = (/** @type {string} */ name) => word(`admin.switch.${name}`, name);

@@ -7,6 +7,7 @@ import { chooseLanguage, say } from './words.mjs';
 import { call } from './calls.mjs';
 import { away, field, form, mend, newPassword, screen } from './forms.mjs';
 import { invitationForm } from './invitation.mjs';
+import { changePassword, hardened } from './remaining.mjs';
 
 const root = document.getElementById('door');
 
@@ -94,14 +95,18 @@ async function showAccount() {
   const secret = (id) => h('input', { id, type: 'password', autocomplete: 'current-password', maxlength: 1000 });
   const old = secret('door-old');
   const password = newPassword('');
-  const seen = h('input', { type: 'checkbox', id: 'door-end-sheet' });
-  const done = h('p', { class: 'notice', id: 'door-changed', role: 'status', hidden: true }, icon('key'), h('span', say('account.changed')));
+  const forced = await hardened();
+  const endAll = h('input', { type: 'checkbox', id: 'door-end-all', checked: true, disabled: forced });
+  const seen = h('input', { type: 'checkbox', id: 'door-end-sheet', checked: forced, disabled: forced });
+  const outcome = h('span');
+  const done = h('p', { class: 'notice', id: 'door-changed', role: 'status', hidden: true }, icon('key'), outcome);
   const own = secret('door-own');
   const sheet = h('div', { id: 'door-sheet' });
   show(say('account.title'),
     form('door-form', say('account.change'), [h('h2', { class: 'door-noprint' }, say('account.change')), field('door-old', say('account.old'), old), ...password.fields,
+      h('label', { class: 'check', for: 'door-end-all' }, endAll, h('span', say('account.end_all'))),
       h('label', { class: 'check', for: 'door-end-sheet' }, seen, h('span', say('account.end_sheet'))), done], async () => {
-      await call('POST', '/password', { old: old.value, password: password.value(), ...(seen.checked ? { end_sheet: true } : {}) });
+      outcome.textContent = await changePassword({ old: old.value, password: password.value(), end_all: endAll.checked, end_sheet: seen.checked });
       done.hidden = false;
     }),
     form('door-sheet-form', say('account.sheet_make'), [h('h2', say('account.sheet')), h('p', { class: 'quiet' }, say('account.sheet_intro')), field('door-own', say('account.old'), own)], async () => {

@@ -103,7 +103,7 @@ export const login = async (user, password) => {
   return session;
 };
 export const logout = () => call('DELETE', '/session', { quiet: true });
-export const users = async () => listed(await call('GET', '/users'), 'users');
+export const users = () => call('GET', '/users').then((answer) => ({ users: listed(answer, 'users'), announcements: answer?.announcements ?? [] }));
 export const trust = (user, fingerprint, verified) => call('POST', `/users/${id(user)}/key`, { body: { fingerprint, verified } });
 export const verify = (user, fingerprint, step) => call('POST', `/users/${id(user)}/verify`, { body: { fingerprint, step } });
 export const release = (user) => call('POST', `/users/${id(user)}/release`);

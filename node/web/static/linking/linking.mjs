@@ -38,24 +38,46 @@ async function follow(el, show) {
 /** @type {(el: HTMLElement, words: string) => void} */
 const say = (el, words) => { if (el.textContent !== words) el.textContent = words; };
 
-/** Shows a new code. It stays valid when the dialog closes. */
-export async function open() {
+const field = (/** @type {string} */ label, /** @type {HTMLElement} */ input) => h('div', { class: 'field' }, h('label', { for: input.id }, label), input);
+
+/** Asks for the password, so that the other node need not send it, and shows a new code. */
+export function open() {
   const { el, body } = dialog(t('more.link'), { cls: 'linking' });
+  const password = h('input', { id: 'link-own-password', type: 'password', autocomplete: 'current-password', maxlength: 1000, required: true });
+  const problem = h('p', { class: 'error', role: 'alert' });
+  const submit = button(t('linking.show'), null, { type: 'submit', kind: 'primary wide', id: 'link-show' });
+  const onsubmit = async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    submit.disabled = true;
+    try {
+      await showCode(el, body, await call('POST', '/linking/code', { body: { password: password.value }, quiet: true }));
+    } catch (e) {
+      say(problem, /** @type {{code?: string}} */ (e).code === 'bad_password' ? t('linking.wrong_password') : errorText(e));
+      submit.disabled = false;
+    }
+  };
+  replace(body, h('form', { onsubmit }, field(t('login.password'), password), problem, submit));
+  password.focus();
+}
+
+/**
+ * The code stays valid when the dialog closes.
+ * @param {HTMLDialogElement} el
+ * @param {HTMLElement} body
+ * @param {{code: string, expires: string}} made
+ */
+async function showCode(el, body, { code, expires }) {
   const state = h('p', { class: 'strong', id: 'link-state', role: 'status' });
-  try {
-    const { code, expires } = await call('POST', '/linking/code');
-    const copy = button(t('linking.copy'), () => navigator.clipboard.writeText(code).then(() => say(copy, t('linking.copied')), () => {}), { kind: 'wide' }); // it can also be selected
-    const offer = h('div', h('p', t('linking.how')), drawCode(await rowsOf(code), t('linking.code'), 'link-qr'), h('p', { id: 'link-text' }, code),
-      navigator.clipboard ? copy : null, h('p', { class: 'quiet' }, t('linking.trust')));
-    replace(body, state, offer);
-    await follow(el, ({ outgoing = 'failed' }) => {
-      offer.hidden = outgoing !== 'waiting';
-      say(state, t(`linking.out.${outgoing}`, { time: clock(expires) }));
-      return outgoing === 'waiting' || outgoing === 'copying';
-    });
-  } catch (e) {
-    replace(body, h('p', { role: 'alert' }, errorText(e)));
-  }
+  const copy = button(t('linking.copy'), () => navigator.clipboard.writeText(code).then(() => say(copy, t('linking.copied')), () => {}), { kind: 'wide' }); // it can also be selected
+  const offer = h('div', h('p', t('linking.how')), drawCode(await rowsOf(code), t('linking.code'), 'link-qr'), h('p', { id: 'link-text' }, code),
+    navigator.clipboard ? copy : null, h('p', { class: 'quiet' }, t('linking.trust')));
+  replace(body, state, offer);
+  copy.focus({ preventScroll: true });
+  await follow(el, ({ outgoing = 'failed' }) => {
+    offer.hidden = outgoing !== 'waiting';
+    say(state, t(`linking.out.${outgoing}`, { time: clock(expires) }));
+    return outgoing === 'waiting' || outgoing === 'copying';
+  });
 }
 
 /** Asks for the code and the password, and logs in with them. */
@@ -65,6 +87,9 @@ export function redeem() {
   const password = h('input', { id: 'link-password', type: 'password', autocomplete: 'current-password', maxlength: 1000, required: true });
   const problem = h('p', { class: 'error', id: 'link-error', role: 'alert' });
   const submit = button(t('linking.submit'), null, { type: 'submit', kind: 'primary wide', id: 'link-submit' });
+  const consent = h('input', { type: 'checkbox', id: 'link-send' });
+  const askConsent = h('label', { class: 'check', hidden: true }, consent, h('span', t('linking.send_password')));
+  let warnedOf = ''; // the code that the consent is for
   const scan = async () => {
     code.value = await (await import('../qr/scan.mjs')).scan(CODE) || code.value;
     (code.value ? password : code).focus();
@@ -75,19 +100,23 @@ export function redeem() {
     say(submit, t('linking.searching'));
     submit.disabled = true;
     try {
-      await call('POST', '/linking/redeem', { body: { code: code.value, password: password.value }, quiet: true, signal: AbortSignal.timeout(REDEEM_MS) });
+      await call('POST', '/linking/redeem', { body: { code: code.value, password: password.value, keep_password: !(consent.checked && warnedOf === code.value) }, quiet: true, signal: AbortSignal.timeout(REDEEM_MS) });
       if (el.open) await showCopy(el, body, password.value);
       else location.reload();
     } catch (e) {
       const key = `linking.error.${/** @type {{code?: string}} */ (e).code}`;
+      if (key.endsWith('.would_send_password')) {
+        warnedOf = code.value;
+        consent.checked = false;
+        askConsent.hidden = false;
+      }
       say(problem, has(key) ? t(key) : errorText(e));
       say(submit, t('linking.submit'));
       submit.disabled = false;
     }
   };
-  const field = (/** @type {string} */ label, /** @type {HTMLElement} */ input) => h('div', { class: 'field' }, h('label', { for: input.id }, label), input);
   replace(body, h('p', t('linking.where')), button(t('scan.title'), () => scan().catch(() => say(problem, t('error.unreachable'))), { id: 'link-scan', kind: 'wide', iconName: 'qr' }),
-    h('form', { onsubmit }, field(t('linking.code'), code), field(t('linking.password'), password), problem, submit));
+    h('form', { onsubmit }, field(t('linking.code'), code), field(t('linking.password'), password), problem, askConsent, submit));
 }
 
 /**

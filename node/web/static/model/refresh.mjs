@@ -39,7 +39,7 @@ function newRefresher(name, request, apply = (answer) => { state[name] = answer;
  */
 export const refreshers = {
   conversations: newRefresher('conversations', api.conversations),
-  users: newRefresher('users', api.users, (users) => { state.users = users; rename(); }),
+  users: newRefresher('users', api.users, (answer) => { Object.assign(state, answer); rename(); }),
   calls: newRefresher('calls', api.calls),
   nodes: newRefresher('nodes', async () => mergePeersAndLinks(await api.peers(), await api.links())),
   contacts: newRefresher('contacts', api.contacts),

@@ -40,7 +40,7 @@
 export const blank = () => ({
   me: null, status: null, banner: null, silentWatch: false, version: null, outdated: false,
   connection: 'connecting', // or 'live', 'polling', 'down'
-  conversations: null, users: null, calls: null, nodes: null, contacts: null, files: null, failures: [], policy: null, archive: null,
+  conversations: null, users: null, calls: null, nodes: null, contacts: null, files: null, failures: [], policy: null, archive: null, announcements: [],
   threads: new Map(), // by the conversation's id
   drafts: new Map(), // by conversation address; see lib/conversation.mjs
   unsent: new Map(), // by address: the number of messages and files in the outbox

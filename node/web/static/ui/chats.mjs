@@ -6,16 +6,18 @@ import * as text from '../lib/text.mjs';
 import { now, shortTime, t } from '../lib/i18n.mjs';
 import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
-import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, precedenceOf, shortID, stateMark, talkModules, tone } from './parts.mjs';
+import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, onDemand, precedenceOf, shortID, stateMark, talkModules, tone } from './parts.mjs';
 
 const STEP = 50; // rows that are drawn at once; scrolling brings the next
 const AHEAD = 800; // px
+const announcements = onDemand('../credentials/announcements.mjs');
 
 /** Builds the list pane. Returns {el, search, leave} where search is its input. */
 export function chatList() {
   const search = h('input', { type: 'search', id: 'search', class: 'search-input', placeholder: t('chats.search_all'), 'aria-label': t('chats.search_all'), autocomplete: 'off', spellcheck: 'false', maxlength: 100 });
   const view = { search, list: h('ul', { class: 'rows', id: 'chat-list' }), note: h('div', { hidden: true }), losses: h('p', { class: 'notice', id: 'losses', hidden: true }), shown: STEP, hits: null };
-  const scroller = h('div', { class: 'rows list-body' }, view.losses, view.list, view.note);
+  view.news = h('div', { id: 'announcements', hidden: true });
+  const scroller = h('div', { class: 'rows list-body' }, view.news, view.losses, view.list, view.note);
   const el = h('section', { class: 'list-pane', 'aria-label': t('chats.title') },
     h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new'), newChat, { id: 'new-chat' }),
       h('div', { class: 'search' }, icon('search'), search)), scroller);
@@ -58,7 +60,7 @@ function searchKey(e, search, list, update) {
     search.value = '';
     update();
   } else if (e.key === 'ArrowDown' || e.key === 'Enter') {
-    const first = list.querySelector('a');
+    const first = list.querySelector('a:not(.notice a)');
     if (!first) return;
     e.preventDefault();
     if (e.key === 'Enter') first.click();
@@ -68,7 +70,8 @@ function searchKey(e, search, list, update) {
 
 const { fold } = text;
 
-function paint({ search, list, note, losses, shown }) {
+function paint({ search, list, note, losses, news, shown }) {
+  if (state.announcements.length || !news.hidden) announcements().then((m) => m.paint(news), () => {}); // the next paint tries again
   losses.textContent = (state.archive?.refused ?? []).filter((r) => ['unsent', 'incomplete'].includes(r.code)).map((r) => t(`archive.${r.code}`, { n: r.count })).join(' ');
   losses.hidden = !losses.textContent;
   const wanted = fold(search.value.trim());

@@ -35,8 +35,10 @@ function form(app, created) {
   if (app.tracks && forbidden('location')) return forbiddenBy(forbidden('location'));
   let to = app.tracks ? 'everybody' : undefined;
   const chats = [{ value: 'everybody', label: t('apps.everybody') }, ...(state.conversations ?? []).slice(0, CHATS).map((c) => ({ value: c.in, label: nameText(c.with) }))];
-  return [h('p', t('apps.keys')), app.tracks && choice(t('apps.to'), 'app-to', chats, to, (/** @type {string} */ value) => { to = value; }),
-    passwordForm('app', t('apps.connect'), async (password) => created((await call('POST', '/apps', { body: { app: app.id, in: to, lang: currentLanguage(), password }, quiet: true })).token))];
+  const unlocks = h('input', { type: 'checkbox', id: 'app-unlocks' });
+  const restart = [h('p', t('apps.send_only')), !state.policy?.switches?.settings?.hardened && h('label', { class: 'check' }, unlocks, h('span', t('apps.unlocks')))];
+  return [h('p', t('apps.keys')), app.tracks && choice(t('apps.to'), 'app-to', chats, to, (/** @type {string} */ value) => { to = value; }), app.tracks && restart,
+    passwordForm('app', t('apps.connect'), async (password) => created((await call('POST', '/apps', { body: { app: app.id, in: to, lang: currentLanguage(), password, send_only: app.tracks && !unlocks.checked }, quiet: true })).token))];
 }
 
 /** @param {App} app @param {string} token */

@@ -1,6 +1,10 @@
 // @ts-check
 export default {
   'linking.how': 'At the other node’s login, tap “Account on another node?” and scan or paste this code. Stay logged in here.',
+  'linking.show': 'Show the code',
+  'linking.wrong_password': 'The password is wrong.',
+  'linking.send_password': 'I made this code myself. Send my password.',
+  'linking.error.would_send_password': 'The node that made this code would see your password, as older nodes do. If somebody gave you the code, stop here.',
   'linking.trust': 'That node gets your key and messages. Link only one that you trust.',
   'linking.code': 'Link code',
   'linking.copy': 'Copy the code',

@@ -40,6 +40,8 @@ export default {
   'apps.intro': 'These apps talk directly to this node, without internet. Install them beforehand.',
   'apps.alerts': 'Alerts on Android, without names or text',
   'apps.tracks': 'Shares your position',
+  'apps.send_only': 'After a restart of the node, the app sends nothing, not even SOS, until you log in.',
+  'apps.unlocks': 'Send without a login. Whoever captures both phone and node can then read my messages.',
   'apps.keys': 'The app cannot read your messages, but it keeps your keys unlocked on this node.',
   'apps.to': 'Who sees your position',
   'apps.everybody': 'Everybody',
