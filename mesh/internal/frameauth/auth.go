@@ -27,11 +27,10 @@ import (
 )
 
 const (
-	maxEarly     = 64               // frames kept until their sender's hello arrives
-	judgePeriod  = 30 * time.Second // certificates expire and are renewed without an event
-	strangerCost = 5 * time.Millisecond
-	maxOpening   = 24 // windows, enough for the hellos of about 50 nodes
-	crowd        = 12 // sessions, above which questions are spaced
+	maxEarly    = 64               // frames kept until their sender's hello arrives
+	judgePeriod = 30 * time.Second // certificates expire and are renewed without an event
+	maxOpening  = 24               // windows, enough for the hellos of about 50 nodes
+	crowd       = 12               // sessions, above which questions are spaced
 
 	maxRepeatedHellos = 3
 )
@@ -83,13 +82,12 @@ type Endpoint struct {
 	plans    []plan
 	handover handover
 	rejected uint64
-	recent   recentFrames
 	asked    uint8 // fragments of our chain, as lacking has them
 
-	strangers, forgeries, hellos, whos limit.Bucket
-	helloAt, whoAt                     time.Duration // earliest time of the next
-	opening                            time.Duration // when the first hellos are over
-	repeatedHellos                     int
+	newestAirtime, oldAirtime airtimeBudget
+	helloAt, whoAt            time.Duration // earliest time of the next
+	opening                   time.Duration // when the first hellos are over
+	repeatedHellos            int
 }
 
 type arrival struct {
@@ -161,6 +159,9 @@ func (e *Endpoint) reload(now time.Duration) error {
 		k, err := newGroupKey(secret, label)
 		if err != nil {
 			return fmt.Errorf("derive the channel key: %w", err)
+		}
+		if i := slices.IndexFunc(e.keys, func(o *groupKey) bool { return o.mark == k.mark }); i >= 0 {
+			k = e.keys[i] // with its budget
 		}
 		keys = append(keys, k)
 	}
@@ -235,7 +236,7 @@ func (p plan) same(o plan) bool {
 // plan limits questions only: anybody with an old secret can cause them, and all else is
 // bounded by the keys and the admitted sessions.
 func (e *Endpoint) plan(p plan) {
-	if (p.kind != kindWho || len(e.plans) < maxSessions) && !slices.ContainsFunc(e.plans, p.same) {
+	if (p.kind != kindWho || e.roomForQuestion(p.key)) && !slices.ContainsFunc(e.plans, p.same) {
 		e.plans = append(e.plans, p)
 	}
 }
@@ -293,18 +294,18 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 			}
 			return together
 		})
-		e.whos.Charge(now, e.period())
+		e.airtime(p.key).whos.Charge(now, e.period())
 		e.awaitAnswers(now)
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
 	case kindNewer: // who needs it may never have been able to read our hello
-		if now >= e.hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
+		if now >= e.airtime(p.key).hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
 			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
 	case kindHello:
 		prefix = e.claim
 		p.body = e.hello
 		e.helloAt = now + e.cfg.Window() + e.cfg.Quiet()
-		e.hellos.Charge(now, 4*e.period())
+		e.airtime(p.key).hellos.Charge(now, 4*e.period())
 	}
 	e.cancel(p)
 	if p.repeats > 0 {
@@ -344,7 +345,7 @@ func (e *Endpoint) Open(now, at time.Duration, raw []byte) (payloads []Payload, 
 			e.unreadable(now)
 		}
 	case f.session == e.id: // our own, looped back
-	case packet && !f.kind.signed() && !e.recent.add(f.mac):
+	case packet && !f.kind.signed() && f.isRepetition(now), f.kind == kindWho && e.isRecording(now, f):
 		e.rejected++
 	case packet && f.kind == kindWho:
 		e.onPacketWho(now, f)
@@ -364,8 +365,8 @@ func (e *Endpoint) onWho(now time.Duration, f frame) {
 	for b := f.body[:min(len(f.body), 128)]; len(b) >= 4; b = b[4:] {
 		if name := binary.BigEndian.Uint32(b); name != e.Name() {
 			e.cancel(plan{kind: kindWho, key: f.key, name: name})
-		} else if now >= e.helloAt && !slices.ContainsFunc(e.plans, func(p plan) bool { return p.kind == kindHello }) {
-			e.plan(plan{kind: kindHello, key: f.key, due: max(now+e.jitter()/2, e.hellos.Ready(32*e.period()))})
+		} else if now >= e.helloAt && e.answersUnder(now, f.key) && !e.answerPlanned(now, kindHello, f.key) {
+			e.plan(plan{kind: kindHello, key: f.key, due: max(now+e.jitter()/2, e.airtime(f.key).hellos.Ready(32*e.period()))})
 		}
 	}
 }
@@ -379,7 +380,7 @@ func (e *Endpoint) awaitAnswers(now time.Duration) {
 }
 
 func (e *Endpoint) askWho(now time.Duration, f frame) {
-	p := plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.opening, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()}
+	p := plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.opening, e.whoAt, e.airtime(f.key).whos.Ready(12*e.period())) + e.jitter()}
 	if e.cfg.Packet != nil { // its next frame may be many minutes away
 		p.repeats = 2
 	}
@@ -391,11 +392,11 @@ func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
 	if f.signature == nil {
 		return s.replays.Fresh(f.counter)
 	}
-	if !s.replays.Fresh(f.counter) || now < e.forgeries.Ready(time.Second) || now < s.frames.Ready(time.Second) {
+	if !s.replays.Fresh(f.counter) || now < f.key.forgeries.Ready(time.Second) || now < s.frames.Ready(time.Second) {
 		return false
 	}
 	if !s.node.PublicKey().Verify(identity.DomainBroadcast, f.signed(), f.signature) {
-		e.forgeries.Charge(now, strangerCost)
+		f.key.forgeries.Charge(now, strangerCost*e.weight(f.key))
 		return false
 	}
 	s.frames.Charge(now, time.Millisecond)
@@ -406,7 +407,7 @@ func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
 
 // claimant returns the session that has signed a fragment of a hello, nil if none has.
 func (e *Endpoint) claimant(now time.Duration, f frame) *session {
-	if len(f.body) < claimSize || e.sessionOf(f.body[:claimSize]) != f.session || !e.strangers.Allow(now, 4*strangerCost, 256) {
+	if len(f.body) < claimSize || e.sessionOf(f.body[:claimSize]) != f.session {
 		return nil
 	}
 	name := f.session.name()
@@ -417,7 +418,10 @@ func (e *Endpoint) claimant(now time.Duration, f frame) *session {
 	if !known {
 		s = &session{id: f.session, node: identity.NodeID(f.body), claim: [claimSize]byte(f.body), since: now}
 	}
-	if s.id != f.session || name == e.Name() || s.node == identity.NodeID(e.claim) || !e.verify(now, s, f) {
+	if s.id != f.session || name == e.Name() || s.node == identity.NodeID(e.claim) {
+		return nil
+	}
+	if !s.replays.Fresh(f.counter) || f.isRepetition(now) || !e.chargeStranger(now, f.key) || !e.verify(now, s, f) {
 		return nil
 	}
 	if !known {
@@ -460,7 +464,7 @@ func (e *Endpoint) introduced(now time.Duration, s *session, f frame) (payloads 
 		}
 	}
 	e.cancel(plan{kind: kindWho, key: f.key, name: s.id.name()})
-	if s.admitted && f.key.mark != e.keys[0].mark {
+	if s.admitted && e.isOld(f.key) {
 		e.offerNewer(now, f.key)
 	}
 	early := e.early
@@ -479,7 +483,11 @@ func (e *Endpoint) introduced(now time.Duration, s *session, f frame) (payloads 
 func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, member bool) {
 	s := e.sessions.get(a.session)
 	if s == nil || s.hello == nil {
-		e.early = append(e.early[max(0, len(e.early)+1-maxEarly):], a)
+		if e.isRecording(now, a.frame) {
+			e.rejected++
+			return nil, false
+		}
+		e.keepEarly(a)
 		e.askWho(now, a.frame)
 		return nil, false
 	}
@@ -500,7 +508,7 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 		if message := s.message.add(a.body); message != nil {
 			e.onHandover(now, s, a.frame, message)
 		}
-	case a.key.mark != e.keys[0].mark:
+	case e.isOld(a.key):
 		e.offerNewer(now, a.key)
 	default:
 		payloads = []Payload{{s.id.name(), a.at, a.body, a.signature == nil}}

@@ -121,9 +121,8 @@ func TestAFloodUnderTheNetworkKeyCostsBoundedWork(t *testing.T) {
 		flush(t, now, stranger, victim)
 	}
 	asker, _ := start(t, 1)
-	who := asker.seal(asker.keys[0], kindWho, binary.BigEndian.AppendUint32(nil, victim.Name()))
 	for now := 2 * time.Second; now < time.Minute; now += 10 * time.Millisecond {
-		victim.Open(now, now, who)
+		victim.Open(now, now, question(asker, victim))
 		answers += flush(t, now, victim, asker)
 	}
 	if tr.admits > 310 || answers > 20 || len(victim.early) > maxEarly {

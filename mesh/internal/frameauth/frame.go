@@ -57,6 +57,7 @@ type groupKey struct {
 	block cipher.Block
 	mac   []byte
 	mark  mark
+	secretBudget
 }
 
 func newGroupKey(gossipKey []byte, label string) (*groupKey, error) {
@@ -65,7 +66,7 @@ func newGroupKey(gossipKey []byte, label string) (*groupKey, error) {
 		return nil, err
 	}
 	block, err := aes.NewCipher(b[:32])
-	return &groupKey{block, b[32:64], mark(b[64:])}, err
+	return &groupKey{block: block, mac: b[32:64], mark: mark(b[64:])}, err
 }
 
 func (k *groupKey) tag(b []byte) []byte { return k.sum(b)[:macSize] }
@@ -90,7 +91,7 @@ type frame struct {
 	counter         uint32
 	kind            kind
 	body, signature []byte
-	mac             [packetMAC]byte // on a packet radio
+	mac             [packetMAC]byte // identifies the frame: its MAC, on an IP channel with the byte before it
 }
 
 func (f frame) plain() []byte {
@@ -123,6 +124,7 @@ func decrypt(keys []*groupKey, raw []byte) (f frame, ok bool) {
 	b = slices.Clone(b)
 	keys[i].crypt(b)
 	f = frame{key: keys[i], session: sessionID(b[1:]), counter: binary.BigEndian.Uint32(b[9:]), kind: kind(b[headSize]), body: b[headSize+1:]}
+	f.mac = [packetMAC]byte(raw[len(raw)-packetMAC:])
 	if f.kind == kindWho {
 		return f, true
 	}

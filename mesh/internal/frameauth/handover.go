@@ -35,6 +35,7 @@ func grantInfo(giver, taker sessionID) []byte {
 
 // offerNewer tells the nodes that use a key that there is a newer one.
 func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
+	e.extendHandover(now, under)
 	p := plan{kind: kindNewer, key: under, due: now + e.cfg.Window() + 2*e.jitter(), body: e.keys[0].mark[:]}
 	if e.cfg.Packet != nil && len(e.sessions) <= fewSessions {
 		p.due = now + e.jitter()
@@ -58,6 +59,7 @@ func (e *Endpoint) unreadable(now time.Duration) {
 }
 
 func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []byte) {
+	e.extendHandover(now, f.key)
 	var err error
 	switch {
 	case f.kind == kindNewer && len(message) == len(mark{}):

@@ -75,25 +75,3 @@ func decryptPacket(keys []*groupKey, raw []byte) (f frame, ok bool) {
 	}
 	return f, false
 }
-
-// recentFrames rejects repetitions of unsigned frames. Their counters must not move a replay
-// window: any holder of the group key could push it past the real sender.
-type recentFrames struct {
-	macs [][packetMAC]byte
-	next int
-}
-
-const maxRecentFrames = 4096
-
-// add reports whether a frame is new.
-func (r *recentFrames) add(mac [packetMAC]byte) bool {
-	switch {
-	case slices.Contains(r.macs, mac):
-		return false
-	case len(r.macs) < maxRecentFrames:
-		r.macs = append(r.macs, mac)
-	default:
-		r.macs[r.next], r.next = mac, (r.next+1)%maxRecentFrames
-	}
-	return true
-}

@@ -70,17 +70,18 @@ func requested(mask uint8, all [][]byte) (selected [][]byte) {
 func (e *Endpoint) onPacketWho(now time.Duration, f frame) {
 	for b := f.body[:min(len(f.body), 128)]; len(b) >= 4; b = b[4:] {
 		mask, name := b[0], uint24(b[1:])
-		answer := plan{kind: kindHello, key: f.key, due: max(now, e.hellos.Ready(32*e.period())) + e.jitter()}
+		answer := plan{kind: kindHello, key: f.key, due: max(now, e.airtime(f.key).hellos.Ready(32*e.period())) + e.jitter()}
 		switch ours := e.lacking(name); {
 		case name != e.Name():
 			if ours&^mask == 0 && (ours == 0) == (mask == 0) {
 				e.postponeWho(now, name)
 			}
+		case !e.answersUnder(now, f.key):
 		case mask != 0:
 			answer.kind, e.asked = kindChain, e.asked|mask
 			fallthrough
 		case now >= e.helloAt:
-			if !slices.ContainsFunc(e.plans, func(p plan) bool { return p.kind == answer.kind }) {
+			if !e.answerPlanned(now, answer.kind, f.key) {
 				e.plan(answer)
 			}
 		}
@@ -101,7 +102,7 @@ func (e *Endpoint) introduce(now time.Duration, p plan) (frames [][]byte) {
 	switch p.kind {
 	case kindWho:
 		var body []byte
-		again := max(now+6*e.cfg.Quiet(), e.whos.Ready(12*e.period())) + 3*e.jitter()
+		again := max(now+6*e.cfg.Quiet(), e.airtime(p.key).whos.Ready(12*e.period())) + 3*e.jitter()
 		for i := range e.plans {
 			if o := &e.plans[i]; o.kind == kindWho && o.key.mark == p.key.mark {
 				o.repeats, o.due = o.repeats-1, again
@@ -111,7 +112,7 @@ func (e *Endpoint) introduce(now time.Duration, p plan) (frames [][]byte) {
 			}
 		}
 		e.plans = slices.DeleteFunc(e.plans, func(o plan) bool { return o.repeats < 0 })
-		e.whos.Charge(now, 3*e.period())
+		e.airtime(p.key).whos.Charge(now, 3*e.period())
 		e.awaitAnswers(now)
 		return [][]byte{e.seal(p.key, kindWho, body)}
 	case kindHello:
@@ -123,7 +124,7 @@ func (e *Endpoint) introduce(now time.Duration, p plan) (frames [][]byte) {
 		e.asked = 0
 	}
 	e.cancel(p)
-	e.hellos.Charge(now, 3*e.period()*time.Duration(len(frames)))
+	e.airtime(p.key).hellos.Charge(now, 3*e.period()*time.Duration(len(frames)))
 	return frames
 }
 
@@ -166,7 +167,7 @@ func (e *Endpoint) onChain(now time.Duration, f frame) ([]Payload, bool) {
 	}
 	chain := s.chain.add(f.body)
 	e.postponeWho(now, s.id.name())
-	if chain == nil || !e.strangers.Allow(now, 4*strangerCost, 256) {
+	if chain == nil || !e.chargeStranger(now, f.key) {
 		return nil, false
 	}
 	s.hello = chain
