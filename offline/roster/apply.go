@@ -52,7 +52,9 @@ func (r *Roster) enter(o *object) {
 	todo := []*object{o}
 	for len(todo) > 0 {
 		o, todo = todo[0], todo[1:]
-		o.body, o.parents = nil, nil // the parsed form is enough from here on
+		if o.Kind != KindRevocation && o.Kind != KindRemoval { // Proofs needs these whole
+			o.body, o.parents = nil, nil // the parsed form is enough from here on
+		}
 		r.mu.Lock()
 		news := r.state.put(o)
 		chain := o.chain // an admin's next certificate changes it

@@ -23,11 +23,15 @@ func (r *Roster) readNotes(o *object, signer identity.PublicKey) {
 			}
 		}
 	case KindRevocation:
-		o.spared = map[identity.PublicKey]bool{}
-		for _, c := range o.parents {
-			if key, ok := identity.ReadSpared(r.root.ID(), signer, o.body, c.Leaf()); ok {
-				o.spared[key] = true
-			}
+		o.readSpared(r.root.ID(), signer)
+	}
+}
+
+func (o *object) readSpared(network identity.NetworkID, signer identity.PublicKey) {
+	o.spared = map[identity.PublicKey]bool{}
+	for _, c := range o.parents {
+		if key, ok := identity.ReadSpared(network, signer, o.body, c.Leaf()); ok {
+			o.spared[key] = true
 		}
 	}
 }

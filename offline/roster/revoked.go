@@ -26,6 +26,7 @@ type revoker struct {
 	spared    map[identity.PublicKey]bool // keys that are not revoked, although their ids are in keys
 	conflicts int                         // count of its sets that contradict the others
 	sums      map[[32]byte]bool           // hashes of its revocation objects; true for those in conflict
+	sets      []*object                   // those of the objects that added to it, for Proofs
 }
 
 func (by *revoker) has(sum [32]byte) bool {
@@ -136,12 +137,16 @@ func (s *state) putRevocation(o *object) bool {
 		by.number = v.number
 		if by.conflicts == 0 {
 			clear(by.sums)
+			by.sets = nil
 		}
 	case conflicts:
 		by.conflicts++
 		by.number = max(by.number, v.number)
 	}
 	by.sums[o.sum] = relation == conflicts
+	if relation != repeats {
+		by.sets = append(by.sets, o)
+	}
 	by.at = max(by.at, v.at)
 	s.barred++
 	news := !maps.Equal(before, by.spared)
