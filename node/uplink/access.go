@@ -56,3 +56,14 @@ func (c Access) Best() (best chat.Gateway) {
 	}
 	return best
 }
+
+// Nodes returns the gateways that serve this node, with itself if it has a backhaul.
+func (c Access) Nodes() (nodes []identity.NodeID) {
+	if c.Own.Backhaul() != nil {
+		nodes = append(nodes, c.Self)
+	}
+	for _, g := range c.Gateways.Plan().Gateways {
+		nodes = append(nodes, g.Node)
+	}
+	return nodes
+}

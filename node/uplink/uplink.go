@@ -74,6 +74,7 @@ type Deps struct {
 	ProxyOnly func() bool                            // whether a policy forbids direct connections; may be nil
 	Policy    func() (pins []string, ways []way.Way) // the pins and proxies that policies add to the settings; may be nil
 	Urgent    func(payload []byte) bool              // whether a control object goes before all messages; may be nil
+	Member    *coresync.Membership                   // lets the core obey revocations; may be nil
 
 	// Dial and StreamPair replace the sockets to the core and to its agent, for tests in virtual time. They may be nil.
 	Dial       func(ctx context.Context, addr string) (net.Conn, error)
@@ -118,6 +119,7 @@ func New(d Deps) *Uplink {
 	c.ProxyOnly = d.ProxyOnly
 	c.Policy = d.Policy
 	c.Dial = d.Dial
+	c.Member = d.Member
 	c.Metering = coresync.Metering{DailyBytes: int64(d.Settings.DailyMB) * 1e6, File: d.file("usage")}
 	c.Metering.Minimum, _ = bundle.ParsePrecedence(d.Settings.MinPrecedence) // validated; empty is routine
 	u.edge, u.broken = coresync.New(c, d.Log)

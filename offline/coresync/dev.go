@@ -104,10 +104,13 @@ func (d *Dev) checkNotRunning() error {
 	return nil
 }
 
-// runningPID returns the process id of server i, if it runs. The process's command line must
+// runningPID returns the process id of server i, if it runs.
+func (d *Dev) runningPID(i int) (pid int, ok bool) { return runningServer(d.pidFile(i), d.confFile(i)) }
+
+// runningServer returns the process id in a server's pid file. The process's command line must
 // name the server's configuration file, because the pid file may be stale.
-func (d *Dev) runningPID(i int) (pid int, ok bool) {
-	raw, err := os.ReadFile(d.pidFile(i))
+func runningServer(pidFile, confFile string) (pid int, ok bool) {
+	raw, err := os.ReadFile(pidFile)
 	if err != nil {
 		return 0, false
 	}
@@ -115,7 +118,7 @@ func (d *Dev) runningPID(i int) (pid int, ok bool) {
 		return 0, false
 	}
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	return pid, err == nil && bytes.Contains(args, []byte(d.confFile(i)))
+	return pid, err == nil && bytes.Contains(args, []byte(confFile))
 }
 
 // reload makes the running servers reread their configuration, so that they accept new nodes.

@@ -76,11 +76,13 @@ func accountsConf(head, service string, nodes map[string]string) string {
 // JetStream calls that read its own consumer.
 func publishAllowed(node string) []string {
 	c := consumerOf(node)
-	return []string{
-		"or.b.*.*", "or.b.*.*.r.*", "or.b.*.*.p.*", "or.f." + node + ".*.*", serviceSubject(node),
-		"$JS.API.CONSUMER.MSG.NEXT." + streamBox + "." + c, "$JS.API.CONSUMER.INFO." + streamBox + "." + c, "$JS.ACK." + streamBox + "." + c + ".>",
-	}
+	return append(mailSubjects(), fileSubjects(node), serviceSubject(node),
+		"$JS.API.CONSUMER.MSG.NEXT."+streamBox+"."+c, "$JS.API.CONSUMER.INFO."+streamBox+"."+c, "$JS.ACK."+streamBox+"."+c+".>")
 }
+
+func mailSubjects() []string { return []string{"or.b.*.*", "or.b.*.*.r.*", "or.b.*.*.p.*"} }
+
+func fileSubjects(node string) string { return "or.f." + node + ".*.*" }
 
 // userConf returns one user's entry in accounts.conf.
 func userConf(name, nkey string, publish, subscribe []string) string {

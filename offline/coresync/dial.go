@@ -41,6 +41,8 @@ type Config struct {
 
 	Metering Metering // limits for a link that is billed by volume
 
+	Member *Membership // lets the core obey the network's revocations; may be nil
+
 	// Dial replaces the network, with its proxies and name resolution, for tests in virtual time. It may be nil.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }

@@ -117,7 +117,7 @@ func (e *Edge) Run(ctx context.Context) error {
 		if err == nil {
 			e.serve(s)
 			err, refused = errCut, 0
-		} else if e.meter.DailyBytes > 0 && e.meter.add(0) != before { // refused handshakes would use up the budget
+		} else if errors.Is(err, errRevoked) || e.meter.DailyBytes > 0 && e.meter.add(0) != before { // refused handshakes would use up the budget
 			delay = min(retryWait<<min(refused, 10), fullRetryMax)
 			refused++
 		}
@@ -159,7 +159,7 @@ func (e *Edge) open(ctx context.Context, route way.Way, ways []way.Way) (*sessio
 	}
 	s.nc, s.monitor = nc, monitor
 	began := time.Now()
-	if err := s.hello(); err != nil {
+	if err := s.greet(e.cfg.Member); err != nil {
 		cancel(err)
 		nc.Close()
 		return nil, err
@@ -196,6 +196,7 @@ func (e *Edge) serve(s *session) {
 	watcher.Go(s.watchPublishes)
 	watcher.Go(func() { s.keepAlive(e.pingTime()) })
 	watcher.Go(func() { e.enforcePolicy(s) })
+	watcher.Go(func() { e.keepRegistered(s) })
 	defer watcher.Wait()
 	e.mu.Lock()
 	e.live = s

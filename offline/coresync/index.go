@@ -28,6 +28,8 @@ type index struct {
 	series map[seriesID]*series
 	files  map[blob.Root]int // how many live bundles name each
 
+	charged map[uploader]int64 // bytes that count against each node's quota
+
 	cached     []*indexed // the oldest first
 	cachedSize int
 
@@ -50,6 +52,7 @@ type indexed struct {
 	purgeable bool
 	renamed   bool // on a random or spare subject
 	hidden    bool // not delivered: dead, or the purge record of a replaced position
+	by        uploader
 	tag       identity.Tag
 	at        mark
 	ends      int64 // in s: when it expires or, once dead, when it died
@@ -76,7 +79,7 @@ type position struct {
 func newIndex() *index {
 	return &index{
 		byKey: map[itemKey]*indexed{}, byTag: map[identity.Tag]map[*indexed]struct{}{}, series: map[seriesID]*series{}, files: map[blob.Root]int{},
-		feeds: map[string]*feedState{}, followers: map[identity.Tag]map[*feedState]struct{}{},
+		charged: map[uploader]int64{}, feeds: map[string]*feedState{}, followers: map[identity.Tag]map[*feedState]struct{}{},
 	}
 }
 
@@ -87,6 +90,7 @@ type storedMessage struct {
 	at      mark
 	origin  string
 	urgent  bool
+	by      uploader
 
 	replacesDamaged bool // the indexed copy of the same item cannot be read
 }
@@ -106,7 +110,7 @@ func (x *index) add(m storedMessage) {
 	h, _ := it.head()
 	left := it.lifeLeft()
 	e := &indexed{
-		itemKey: itemKey{p.ID, p.Purge != nil}, class: it.class(), purgeable: purgeable(h), tag: h.Tag, at: m.at,
+		itemKey: itemKey{p.ID, p.Purge != nil}, class: it.class(), purgeable: purgeable(h), by: m.by, tag: h.Tag, at: m.at,
 		ends: time.Unix(0, m.at.stored).Add(left).Unix(), size: len(m.data), renamed: m.subject != it.subject(),
 	}
 	if p.Bundle != nil && h.Kind == bundle.KindBlob {
@@ -145,6 +149,7 @@ func (x *index) insert(e *indexed) {
 	x.byKey[e.itemKey] = e
 	addTo(x.byTag, e.tag, e)
 	heap.Push(&x.expiry, e)
+	x.charged[e.by] += int64(e.size + storedOverhead)
 	if e.file != nil {
 		x.files[e.file.Root]++
 	}
@@ -158,6 +163,7 @@ func (x *index) retire(e *indexed) {
 	delete(x.byKey, e.itemKey)
 	removeFrom(x.byTag, e.tag, e)
 	heap.Remove(&x.expiry, e.heapAt)
+	x.charged[e.by] -= int64(e.size + storedOverhead)
 	e.hidden = true
 	e.data = nil
 	e.ends = x.now.Unix()

@@ -300,9 +300,7 @@ func (p *Provisioned) save() error {
 	return p.write("home/core.json", append(raw, '\n'), 0o600)
 }
 
-// AddNode creates the credentials of one more node in a provisioned core's directory, and
-// updates each server's accounts.conf there.
-func AddNode(dir, name string) (*Provisioned, error) {
+func openProvisioned(dir string) (*Provisioned, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, fmt.Errorf("coresync: %w", err)
@@ -318,6 +316,16 @@ func AddNode(dir, name string) (*Provisioned, error) {
 	if err != nil || p.state.Nodes == nil {
 		return nil, fmt.Errorf("coresync: %s cannot be used: %v", p.path("home/core.json"), err)
 	}
+	return p, nil
+}
+
+// AddNode creates the credentials of one more node in a provisioned core's directory, and
+// updates each server's accounts.conf there.
+func AddNode(dir, name string) (*Provisioned, error) {
+	p, err := openProvisioned(dir)
+	if err != nil {
+		return nil, err
+	}
 	if _, there := p.state.Nodes[name]; there {
 		return nil, fmt.Errorf("%w: %s", ErrInTheWay, p.path(filepath.Join("nodes", name)))
 	}
@@ -328,6 +336,26 @@ func AddNode(dir, name string) (*Provisioned, error) {
 		return nil, fmt.Errorf("coresync: at most %d nodes", maxProvisionedNodes)
 	}
 	return p, errors.Join(p.makeNode(name), p.writeAccounts(), p.save())
+}
+
+// ErrNoNode means that a provisioned core has no credentials of that name.
+var ErrNoNode = errors.New("coresync: this core has no node of that name")
+
+// RemoveNode deletes a node's credentials from a provisioned core's directory, and from each
+// server's accounts.conf there. If it is interrupted, repeating the call finishes the work.
+func RemoveNode(dir, name string) (*Provisioned, error) {
+	p, err := openProvisioned(dir)
+	if err != nil {
+		return nil, err
+	}
+	if _, there := p.state.Nodes[name]; !there || !validName(name) {
+		return nil, ErrNoNode
+	}
+	delete(p.state.Nodes, name)
+	if err := errors.Join(p.writeAccounts(), os.RemoveAll(p.path(filepath.Join("nodes", name)))); err != nil {
+		return nil, err
+	}
+	return p, p.save()
 }
 
 // Dir returns the directory that holds the core's files.

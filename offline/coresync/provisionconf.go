@@ -18,6 +18,9 @@ func (p *Provisioned) serverConf(i int) string {
 server_name: %q
 listen: %q
 
+# The mailbox service makes the server reload accounts.conf, for revocations and quotas.
+pid_file: %q
+
 # Who connects must show a certificate of this core, and prove an nkey that
 # accounts.conf names.
 tls {
@@ -51,7 +54,7 @@ jetstream {
 
 system_account: SYS
 include "accounts.conf"
-`, s.Name, listenOn(s.Host, s.Port), (p.state.BoxGB+p.state.FilesGB)*11/10+1)
+`, s.Name, listenOn(s.Host, s.Port), serverPIDFile, (p.state.BoxGB+p.state.FilesGB)*11/10+1)
 	if len(p.state.Servers) == 1 {
 		return conf
 	}

@@ -3,6 +3,7 @@ package coresync
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 
@@ -235,11 +236,7 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 		q.done(errUnsent)
 		return false, errUnsent
 	}
-	if m.stream == streamBox {
-		present, err = s.publishWith(ctx, boxHeader(e.origin[:], m.item.urgentControl()), m.subject, m.data())
-	} else {
-		present, err = s.publish(ctx, m.stream, m.subject, m.data())
-	}
+	present, err = e.send(ctx, s, m)
 	full := errors.Is(err, ErrFull)
 	e.uploads.release(p, err == nil || full)
 	q.done(err)
@@ -249,6 +246,49 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 		}
 	}
 	return present, err
+}
+
+// errQuota is handled like a full core: the upload waits, and is tried again.
+var errQuota = fmt.Errorf("%w for this node, whose quota is used up", ErrFull)
+
+// send publishes m. A core that rations a stream withholds the permission for that. Mail then
+// goes through the mailbox service, and files wait.
+func (e *Edge) send(ctx context.Context, s *session, m message) (present bool, err error) {
+	switch {
+	case m.stream == streamFiles:
+		present, err = s.publish(ctx, m.stream, m.subject, m.data())
+	case s.rationed.Load() && s.feeds.Load():
+		return e.sendRationed(ctx, s, m)
+	default:
+		present, err = s.publishWith(ctx, boxHeader(e.origin[:], m.item.urgentControl()), m.subject, m.data())
+	}
+	switch {
+	case !errors.Is(err, errNotPermitted) || !s.access.Load():
+		return present, err
+	case m.stream == streamFiles:
+		return false, errQuota
+	}
+	s.rationed.Store(true)
+	return e.sendRationed(ctx, s, m)
+}
+
+func (e *Edge) sendRationed(ctx context.Context, s *session, m message) (present bool, err error) {
+	n, err := parseBox(m.subject)
+	if err != nil {
+		return false, err
+	}
+	a, err := s.ask(ctx, question{Ask: askPut, Name: n.pack(), Data: m.data(), Origin: e.origin[:], Again: m.item.urgentControl()})
+	switch {
+	case errors.Is(err, ErrNoFeed), errors.Is(err, errOldService), err == nil && a.Verdict == verdictAbsent:
+		return false, errQuota
+	case errors.Is(err, ErrService): // the service is restarting
+		return false, errLost
+	case err != nil:
+		return false, err
+	case a.Verdict == verdictForged:
+		return false, fmt.Errorf("%w: the item is malformed", ErrRefused)
+	}
+	return readPubAck(a.Data)
 }
 
 // acquireUpload acquires a slot of the upload window. A metered link's budget may run out

@@ -97,6 +97,11 @@ const (
 	askPoll    = 13 // the next items of a feed
 	askStore   = 14 // store a batch
 	askPresent = 15 // which of these items need no upload?
+
+	// Protocol version 4.
+	askRegister = 16 // this mesh node uses these credentials; which of these proofs are missing?
+	askProve    = 17 // take a proof of revocations
+	askPut      = 18 // store one item within the node's quota
 )
 
 // Limits of protocol version 2.
@@ -104,6 +109,7 @@ const (
 	feedVersion = 2
 	// urgentVersion adds mailboxes of which a feed delivers only the urgent items.
 	urgentVersion = 3
+	accessVersion = 4         // adds revocations and quotas
 	handleBytes   = 8         // of a feed's handle
 	originBytes   = 8         // of question.Origin
 	maxFollowed   = 1 << 16   // mailboxes of a feed
@@ -119,13 +125,13 @@ type question struct {
 	Ask    uint8  `cbor:"1,keyasint"`
 	Tags   []byte `cbor:"2,keyasint,omitempty"`  // mailboxes of which the node wants all items
 	Purges []byte `cbor:"3,keyasint,omitempty"`  // mailboxes of which it wants only purge records
-	Name   []byte `cbor:"4,keyasint,omitempty"`  // an item's packed name; askList continues after it
+	Name   []byte `cbor:"4,keyasint,omitempty"`  // an item's packed name; askList continues after it; askRegister and askProve: a binding
 	Tag    []byte `cbor:"5,keyasint,omitempty"`  // askCheck: the bundle's mailbox
-	ID     []byte `cbor:"6,keyasint,omitempty"`  // askCheck: the bundle's id
+	ID     []byte `cbor:"6,keyasint,omitempty"`  // askCheck: the bundle's id; askRegister: ids of proofs
 	Root   []byte `cbor:"7,keyasint,omitempty"`  // a file's Merkle root
 	Node   string `cbor:"8,keyasint,omitempty"`  // a chunk's uploader
 	Index  uint32 `cbor:"9,keyasint,omitempty"`  // a chunk's index or chunkNumber
-	Again  bool   `cbor:"10,keyasint,omitempty"` // askHave and askBox: check for damage; otherwise: the connection is new
+	Again  bool   `cbor:"10,keyasint,omitempty"` // askHave and askBox: check for damage; askPut: an urgent control object; otherwise: the connection is new
 
 	From  uint32 `cbor:"11,keyasint,omitempty"` // askPart: offset in the chunk
 	Size  uint32 `cbor:"12,keyasint,omitempty"` // bytes wanted
@@ -152,15 +158,18 @@ func (q question) needsFeeds() bool {
 	return q.Ask >= askFollow && q.Ask <= askPresent || len(q.Origin) > 0
 }
 
+func (q question) registers() bool { return q.Ask == askRegister || q.Ask == askProve }
+
 func (q question) wait() time.Duration { return min(time.Duration(q.Wait)*time.Second, maxPollWait) }
 
 // Status codes, the values of answer.Verdict.
 const (
-	verdictOK     = 1
-	verdictAbsent = 2
-	verdictForged = 3 // the subject holds other data, or a damaged message
-	verdictBad    = 4 // the question is malformed or beyond a limit
-	verdictFailed = 5 // try again
+	verdictOK      = 1
+	verdictAbsent  = 2
+	verdictForged  = 3 // the subject holds other data, or a damaged message
+	verdictBad     = 4 // the question is malformed or beyond a limit
+	verdictFailed  = 5 // try again
+	verdictRevoked = 6 // the credentials belong to a revoked node
 )
 
 // An answer is the mailbox service's response to a question.
@@ -213,7 +222,9 @@ func parseQuestion(data []byte) (q question, err error) {
 		ok = len(q.Root) == blob.HashSize && validChunkNumber(q.Index)
 	case askPart:
 		ok = len(q.Root) == blob.HashSize && validNode(q.Node) && q.Index < maxChunks && q.From < maxChunk && q.Size > 0 && q.Size <= maxChunk
-	case askUrgent:
+	case askRegister, askProve:
+		ok = len(q.Name) == bindingBytes && len(q.ID)%proofIDBytes == 0 && len(q.ID) <= maxListed*proofIDBytes && len(q.Data) <= maxParcel
+	case askUrgent, askPut:
 		_, _, _, err := unpackName(q.Name)
 		ok = err == nil && len(q.Data) > 0 && len(q.Data) <= maxParcel
 	case askList:

@@ -45,6 +45,12 @@ type MailboxConfig struct {
 	FilesBytes int64 // size limit of the stream of files
 	// Recreate replaces streams of an earlier release, which forbid deletion, by empty ones.
 	Recreate bool
+	// ServerDir is the directory of the provisioned server on this machine, whose accounts the
+	// service restricts. If it is empty, there are no quotas, and only the service itself refuses
+	// revoked nodes.
+	ServerDir string
+	// QuotaPercent is each node's share of a stream that is three quarters full; 0 means no quota.
+	QuotaPercent int
 }
 
 // A MailboxService answers the requests of nodes at the core. It creates the JetStream streams
@@ -74,6 +80,11 @@ type MailboxService struct {
 	current   atomic.Bool // the index has reached the end of BOX, and follows new messages
 	polling   nodeCounts  // each node's feed requests in progress
 	fileGrace time.Duration
+
+	key      serviceKey
+	access   *accessLog
+	accounts serverAccounts
+	quotas   quotas
 }
 
 // errServiceCut ends a mailbox service whose connection will not come back by itself.
@@ -91,6 +102,11 @@ func NewMailboxService(c MailboxConfig, log *slog.Logger) (*MailboxService, erro
 	if d.seed, err = ReadSeed(c.SeedFile); err != nil {
 		return nil, err
 	}
+	if d.key, err = d.seed.pair.Seed(); err != nil {
+		return nil, fmt.Errorf("%w: %v", ErrCredentials, err)
+	}
+	d.access = newAccessLog(d.key, c.Replicas)
+	d.accounts.dir = c.ServerDir
 	d.trust, err = newServerTrust(c.Config, func(error) {})
 	return d, err
 }
@@ -116,6 +132,7 @@ func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	if err := d.makeStreams(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
+	_ = d.access.sync(ctx, d.js) // mail must pass even if this fails; watchAccess retries and reports it
 	if ready != nil {
 		ready = sync.OnceFunc(ready)
 	}
@@ -183,6 +200,7 @@ func (d *MailboxService) serve(ctx context.Context, nc *nats.Conn, ready func())
 			workers.Go(func() { d.work(ctx, questions, &workers) })
 		}
 		workers.Go(func() { d.watchSpace(ctx) })
+		workers.Go(func() { d.watchAccess(ctx) })
 		workers.Go(func() { d.sweep(ctx) })
 		workers.Go(func() { d.sweepFiles(ctx) })
 	}
@@ -243,8 +261,8 @@ func (d *MailboxService) connect() (*nats.Conn, error) {
 	return nc, nil
 }
 
-// work is the loop of one request worker. Feed requests run in goroutines of their own, which
-// are added to the wait group polls.
+// work is the loop of one request worker. Feed requests and registrations run in goroutines of
+// their own, which are added to the wait group polls.
 func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync.WaitGroup) {
 	for {
 		select {
@@ -259,7 +277,9 @@ func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, p
 			switch q, err := parseQuestion(m.Data); {
 			case err != nil:
 				d.respond(m, answer{Verdict: verdictBad})
-			case q.Ask != askPoll && q.Ask != askFollow:
+			case d.refuses(node, q):
+				d.respond(m, answer{Verdict: verdictRevoked})
+			case q.Ask != askPoll && q.Ask != askFollow && !q.registers():
 				d.respond(m, d.reply(ctx, node, q))
 			case d.polling.add(node, 1): // waiting for new items or another instance must not occupy a worker
 				polls.Go(func() {
@@ -301,6 +321,9 @@ func (d *MailboxService) reply(ctx context.Context, node string, q question) ans
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout+q.wait())
 	defer cancel()
 	a, err := d.dispatch(ctx, node, q)
+	if d.refuses(node, q) { // revoked while its poll waited
+		return answer{Verdict: verdictRevoked}
+	}
 	if err != nil {
 		d.log.Warn("the core service could not answer", "question", q.Ask, "err", err)
 		return answer{Verdict: verdictFailed}
@@ -316,11 +339,15 @@ func (d *MailboxService) dispatch(ctx context.Context, node string, q question) 
 	switch q.Ask {
 	case askHello:
 		now, err := d.coreTime(ctx)
-		return answer{Core: d.core[:], Now: now.UnixNano(), Data: []byte{urgentVersion}}, err
+		return answer{Core: d.core[:], Now: now.UnixNano(), Data: []byte{accessVersion}}, err
 	case askFollow, askPoll:
 		return d.feed(ctx, node, q)
 	case askStore:
-		return d.store(ctx, q)
+		return d.store(ctx, node, q)
+	case askPut:
+		return d.put(ctx, node, q)
+	case askRegister, askProve:
+		return d.register(ctx, node, q)
 	case askPresent:
 		return d.present(ctx, q)
 	case askBoxes, askChange:
@@ -338,7 +365,7 @@ func (d *MailboxService) dispatch(ctx context.Context, node string, q question) 
 	case askPieces:
 		return d.pieces(ctx, node, blob.Root(q.Root), int(q.Index))
 	case askUrgent:
-		return d.urgent(ctx, q)
+		return d.urgent(ctx, node, q)
 	default: // askChunk, askPart
 		return d.chunk(ctx, q)
 	}

@@ -114,10 +114,13 @@ func (d *MailboxService) loadAll(ctx context.Context, next delivery) ([]byte, er
 
 // store publishes a batch in order, and answers with a Fate for each item. For 0, the node finds
 // out what is wrong by publishing that item itself.
-func (d *MailboxService) store(ctx context.Context, q question) (answer, error) {
+func (d *MailboxService) store(ctx context.Context, node string, q question) (answer, error) {
 	parcels, err := readItems(q.Data)
 	if err != nil || len(parcels) > batchItems {
 		return answer{Verdict: verdictBad}, nil
+	}
+	if d.overQuota(node, 1) {
+		return answer{Data: make([]byte, len(parcels))}, nil
 	}
 	nc, acks := d.js.Conn(), make(chan *nats.Msg, len(parcels))
 	inbox := nc.NewInbox() + "."
@@ -128,7 +131,8 @@ func (d *MailboxService) store(ctx context.Context, q question) (answer, error) 
 	defer func() { _ = sub.Unsubscribe() }()
 	places, fates := map[string]int{}, make([]byte, len(parcels))
 	for i, p := range parcels {
-		msg := &nats.Msg{Subject: p.item().subject(), Reply: inbox + strconv.Itoa(i), Data: p.item().content(), Header: boxHeader(q.Origin, false)}
+		subject := p.item().subject()
+		msg := &nats.Msg{Subject: subject, Reply: inbox + strconv.Itoa(i), Data: p.item().content(), Header: d.charged(boxHeader(q.Origin, false), node, subject)}
 		if nc.PublishMsg(msg) == nil {
 			places[msg.Reply] = i
 		}

@@ -110,6 +110,7 @@ func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, c
 		d.index.add(storedMessage{
 			subject: msg.Subject, data: msg.Data, at: mark{meta.Sequence.Stream, meta.Timestamp.UnixNano()},
 			origin: msg.Header.Get(headerOrigin), urgent: msg.Header.Get(headerUrgent) != "", replacesDamaged: replaces,
+			by: d.key.readStamp(msg.Header.Get(headerUploader), msg.Subject),
 		})
 	}
 }

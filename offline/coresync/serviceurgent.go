@@ -49,7 +49,7 @@ func resized(c jetstream.StreamConfig, limit, configured int64) jetstream.Stream
 // revocation) in the reserve. It also accepts a purge record, the proof that a bundle may be
 // deleted, and stores that in the space of the deleted bundle. Otherwise a full core could
 // never delete. It answers verdictAbsent if there is still no space.
-func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error) {
+func (d *MailboxService) urgent(ctx context.Context, node string, q question) (answer, error) {
 	subject, _, _, err := unpackName(q.Name)
 	if err != nil {
 		return answer{}, err
@@ -60,13 +60,16 @@ func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error)
 	if err != nil || !flash && p.Purge == nil {
 		return answer{Verdict: verdictForged}, nil
 	}
+	if d.overQuota(node, urgentQuotas) {
+		return answer{Verdict: verdictAbsent}, nil
+	}
 	if !flash {
 		if err := d.makeRoom(ctx, p.ID); err != nil {
 			return answer{}, err
 		}
 	}
 	for range urgentTries {
-		present, err := d.publish(ctx, subject, q.Data, boxHeader(q.Origin, it.urgentControl()))
+		present, err := d.publish(ctx, subject, q.Data, d.charged(boxHeader(q.Origin, it.urgentControl()), node, subject))
 		switch {
 		case present:
 			m, damaged, err := d.readBack(ctx, streamBox, subject)

@@ -26,6 +26,8 @@ var (
 	errUnsent = fmt.Errorf("%w before", errCut)
 	// errServiceStorage means that the mailbox service has answered with a failure. It is retried.
 	errServiceStorage = retryableError{fmt.Errorf("%w: it cannot use the servers' storage; see its log", ErrService)}
+	// errNotPermitted means that the server's accounts forbid a publish.
+	errNotPermitted = fmt.Errorf("%w: not permitted", ErrRefused)
 	// errOldService means that the mailbox service is of the first release and does not know
 	// the request.
 	errOldService = fmt.Errorf("%w: the core service is older than this program", ErrRefused)
@@ -53,6 +55,8 @@ type session struct {
 	oldService atomic.Bool   // the mailbox service does not know the questions beyond askBox
 	feeds      atomic.Bool   // the mailbox service speaks protocol version 2, which has feeds (subscriptions to mailboxes)
 	urgent     atomic.Bool   // it speaks version 3
+	access     atomic.Bool   // it speaks version 4
+	rationed   atomic.Bool   // the server has refused mail, which therefore goes through the mailbox service
 
 	failure atomic.Pointer[serviceFailure] // nil while the mailbox service works
 	batches batcher                        // collects uploads into batches
@@ -95,7 +99,7 @@ func (s *session) onAsyncError(err error) {
 	defer s.mu.Unlock()
 	for _, p := range s.inFlight {
 		if strings.Contains(text, `"`+p.subject+`"`) {
-			p.fail(fmt.Errorf("%w: not permitted: %s", ErrRefused, p.subject))
+			p.fail(fmt.Errorf("%w: %s", errNotPermitted, p.subject))
 		}
 	}
 }
@@ -294,7 +298,16 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		return a, err
 	}
 	switch a.Verdict {
+	case verdictRevoked:
+		if q.Ask == askHello {
+			return a, errRevoked
+		}
+		s.cancel(errCut) // the next hello reports the reason
+		return a, errCut
 	case verdictBad:
+		if q.registers() || q.Ask == askPut { // an instance of an earlier release; another may answer the retry
+			return a, errLost
+		}
 		if q.needsFeeds() { // instances of two releases run side by side
 			s.feeds.Store(false)
 			return a, ErrNoFeed
@@ -305,6 +318,9 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		}
 		return a, fmt.Errorf("%w: the core service does not support request %d", ErrRefused, q.Ask)
 	case verdictFailed:
+		if q.registers() { // says nothing about the mail
+			return a, errLost
+		}
 		return a, s.serviceFailed(errServiceStorage)
 	}
 	s.failure.Store(nil)
@@ -356,6 +372,7 @@ func (s *session) hello() error {
 	s.helloCoreTime = a.Now
 	s.feeds.Store(len(a.Data) > 0 && a.Data[0] >= feedVersion)
 	s.urgent.Store(len(a.Data) > 0 && a.Data[0] >= urgentVersion)
+	s.access.Store(len(a.Data) > 0 && a.Data[0] >= accessVersion)
 	return nil
 }
 

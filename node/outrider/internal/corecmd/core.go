@@ -84,7 +84,7 @@ func showCore(a *cli.App, s wire.Core) {
 	}
 	showCoreLink(a, s)
 	if s.Full {
-		a.Printf("warning  the core is full; everything is kept here\n")
+		a.Printf("warning  the core is full, or this node's quota is used up; everything is kept here\n")
 	}
 	if s.Squatted > 0 {
 		a.Printf("warning  %s already taken at the core; they were stored under other names\n", cli.Plural(int(s.Squatted), "bundle's name was", "bundles' names were"))

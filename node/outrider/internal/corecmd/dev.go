@@ -111,7 +111,7 @@ func coreDevAddCmd(a *cli.App) *cobra.Command {
 		Short: "Create a node's credentials",
 		Long: `Add creates a node's credentials, reloads a running core, and prints the
 settings for "outrider core use". Adding the same name prints them again. NAME
-is any label; the core does not learn the node's own name or network.`,
+is any label; the core does not learn the name of the node or its network.`,
 		Example:     "  outrider core dev add unit7 --dir /tmp/core\n  outrider core dev add unit7 --json",
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Exits(cli.ExitMissing, cli.ExitSetup),
@@ -176,7 +176,8 @@ instances share the load. Its account is unrestricted; offline/coresync/CORE.md
 lists the nodes' permissions.
 
 With --dir it reads its settings from a server directory written by
-"outrider core provision".`,
+"outrider core provision". It then also makes that server refuse revoked nodes,
+and nodes that exceed their quota, by editing accounts.conf there.`,
 		Example:     "  outrider core desk --dir /var/lib/outrider-core\n  outrider core desk --server core1:4222 --server core2:4222 --seed desk.seed --cert desk.crt --key desk.key --ca ca.crt",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitSetup),
@@ -195,6 +196,7 @@ With --dir it reads its settings from a server directory written by
 	f.StringVar(&d.CAFile, "ca", "", "CA that has signed the servers' certificates")
 	f.StringArrayVar(&d.Pins, "pin", nil, "SHA-256 of a server's public key in base64 (repeatable)")
 	f.BoolVar(&d.Recreate, "recreate-streams", false, "replace streams of an earlier release, which forbid deletion, by empty ones; see outrider help core")
+	f.IntVar(&d.QuotaPercent, "node-quota", 5, "with --dir: each node's share of the storage once it is three quarters full, in percent; 0 for no quota")
 	f.IntVar(&replicas, "replicas", replicas, "number of replicas for new streams")
 	f.IntVar(&box, "box-gb", box, "storage for messages, in GB; on a running core it can only grow")
 	f.IntVar(&files, "files-gb", files, "storage for files, in GB; on a running core it can only grow")
@@ -202,12 +204,17 @@ With --dir it reads its settings from a server directory written by
 }
 
 func runMailboxService(ctx context.Context, a *cli.App, c coresync.MailboxConfig) error {
+	if c.QuotaPercent < 0 || c.QuotaPercent > 25 {
+		return cli.UsageError("--node-quota must be 0 to 25")
+	}
 	if a.DirFlag != "" && len(c.Servers) == 0 {
 		provisioned, err := coresync.ReadMailboxConfig(a.DirFlag)
 		if err != nil {
 			return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: errorText(err), Hint: "--dir must be the directory of a server that outrider core provision has written"}
 		}
 		provisioned.Recreate = c.Recreate
+		provisioned.QuotaPercent = c.QuotaPercent
+		provisioned.ServerDir = a.DirFlag
 		c = provisioned
 	}
 	if len(c.Servers) == 0 || c.SeedFile == "" || c.Replicas < 1 || c.Replicas > 5 || c.BoxBytes < 1 || c.FilesBytes < 1 {

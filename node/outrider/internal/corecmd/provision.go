@@ -42,7 +42,7 @@ new or empty. Keep its subdirectory "home", which holds the keys.`,
 	f.StringArrayVar(&plan.Nodes, "node", nil, "a label for a node that may use the core (repeatable)")
 	f.IntVar(&plan.BoxGB, "box-gb", plan.BoxGB, "storage for messages on each server, in GB")
 	f.IntVar(&plan.FilesGB, "files-gb", plan.FilesGB, "storage for files, in GB")
-	c.AddCommand(coreProvisionAddCmd(a))
+	c.AddCommand(coreProvisionAddCmd(a), coreProvisionRemoveCmd(a))
 	return c
 }
 
@@ -71,6 +71,8 @@ func provisionFailed(err error) error {
 		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: errorText(err), Hint: "choose another directory with --dir"}
 	case errors.Is(err, coresync.ErrNoCore):
 		return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: errorText(err), Next: "outrider core provision --help"}
+	case errors.Is(err, coresync.ErrNoNode):
+		return &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: errorText(err), Hint: "the subdirectory nodes lists the names"}
 	case errors.Is(err, coresync.ErrPlan), errors.Is(err, coresync.ErrNodeName):
 		return cli.UsageError("%s", errorText(err))
 	}
@@ -91,17 +93,40 @@ adds it to accounts.conf. Copy that file to each server afterwards.`,
 			if err != nil {
 				return provisionFailed(err)
 			}
-			next := []string{
-				"On each server: copy its new accounts.conf into /var/lib/outrider-core, then: systemctl reload outrider-core",
-				"On the node: outrider core use nodes/" + args[0] + ", then restart it",
-			}
-			if a.JSON {
-				return a.Emit(map[string]any{"dir": p.Dir(), "node": args[0], "next": next})
-			}
-			for i, step := range next {
-				a.Printf("%d. %s\n", i+1, cli.Clean(step))
-			}
-			return a.WriteErr
+			return showNextSteps(a, p, args[0], installAccounts, "On the node: outrider core use nodes/"+args[0]+", then restart it")
 		},
 	}
+}
+
+func coreProvisionRemoveCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove a node's credentials",
+		Long: `Remove deletes a node's credentials from a provisioned core's directory and from
+accounts.conf. Once the servers have loaded that file, they disconnect the node
+and refuse it. Messages that it has uploaded are still delivered.`,
+		Example:     "  outrider core provision remove unit9 --dir /media/usb/core\n  outrider core provision remove unit9 --json",
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Exits(cli.ExitMissing, cli.ExitSetup),
+		RunE: func(_ *cobra.Command, args []string) error {
+			p, err := coresync.RemoveNode(provisionDir(a), args[0])
+			if err != nil {
+				return provisionFailed(err)
+			}
+			return showNextSteps(a, p, args[0], installAccounts, "Replace your backup of this directory, which still has the credentials")
+		},
+	}
+}
+
+const installAccounts = "On each server: copy its new accounts.conf into /var/lib/outrider-core, then: systemctl reload outrider-core"
+
+// showNextSteps prints what the operator must do after a change to a node's credentials.
+func showNextSteps(a *cli.App, p *coresync.Provisioned, node string, next ...string) error {
+	if a.JSON {
+		return a.Emit(map[string]any{"dir": p.Dir(), "node": node, "next": next})
+	}
+	for i, step := range next {
+		a.Printf("%d. %s\n", i+1, cli.Clean(step))
+	}
+	return a.WriteErr
 }
