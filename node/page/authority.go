@@ -110,11 +110,11 @@ func (a *authorities) keeperFor(p port) (*pageca.Keeper, error) {
 
 func (a *authorities) ownKeeper() (k *pageca.Keeper, err error) {
 	if a.own == nil {
-		ca, err := pageca.NewOwn([32]byte(a.rec.Seed), ownName(a.d.ID()), a.scope())
+		ca, err := a.ownCA(a.rec.Addrs)
 		if err != nil {
 			return nil, fmt.Errorf("page: %w", err)
 		}
-		if a.own, err = pageca.NewKeeper(ca, a.names, a.d.Now, a.d.Log); err != nil {
+		if a.own, err = pageca.NewKeeper(ca, a.leafNames(), a.d.Now, a.d.Log); err != nil {
 			return nil, fmt.Errorf("page: %w", err)
 		}
 	}
@@ -141,11 +141,12 @@ func (a *authorities) sharedKeeper() (*pageca.Keeper, error) {
 	return a.shared, nil
 }
 
-// scope returns what this node's CA may certify in addition to private addresses: its possible
+// scope returns what this node's CA may certify: the given addresses, its possible
 // names on the LAN, and the hosts in the web app's settings.
-func (a *authorities) scope() (s pageca.Scope) {
+func (a *authorities) scope(addrs []string) (s pageca.Scope) {
 	s.Names = mdns.Names(wantedName(a.d.Settings, a.d.ID()))
-	named := slices.Clone(a.d.Settings.Page.AllowedHosts)
+	s.Exact = a.rec.Exact
+	named := slices.Concat(a.d.Settings.Page.AllowedHosts, addrs)
 	for _, l := range a.d.Settings.Page.Listeners() {
 		named = append(named, l.Addr.Addr().String())
 	}
@@ -226,6 +227,7 @@ func (a *authorities) usesSecondPort() bool {
 func (a *authorities) state() (own, shared *pageca.Keeper, ownPort port, keptForDevices bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.cover(netip.Addr{})
 	if own, err = a.ownKeeper(); err != nil || !a.sharing() {
 		return own, nil, first, false, err
 	}

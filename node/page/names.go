@@ -136,12 +136,15 @@ func (p *Page) LocalURLs() (out []string) {
 
 // install serves the CA certificate and the instructions for installing it.
 func (p *Page) install(w http.ResponseWriter, r *http.Request) {
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+		p.cas.reached(local)
+	}
 	own, shared, at, kept, err := p.cas.state()
 	if err != nil {
 		http.Error(w, "the certificate cannot be made now", http.StatusInternalServerError)
 		return
 	}
-	h := pageca.Handout{CA: own.CA(), Pages: func() []string { return reachedFirst(p.urls(at), r) }}
+	h := pageca.Handout{CA: own.CA(), First: p.cas.firstCA(), Pages: func() []string { return reachedFirst(p.urls(at), r) }}
 	switch {
 	case shared == nil:
 	case kept: // the network CA is being phased out, so devices that have it should remove it

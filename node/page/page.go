@@ -98,6 +98,9 @@ func withSecondPort(ctx context.Context) context.Context {
 // TLS returns a port's TLS configuration. The certificate is chosen at each handshake.
 func (p *Page) TLS(at port) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		if h.Conn != nil {
+			p.cas.reached(h.Conn.LocalAddr())
+		}
 		k, err := p.cas.keeperFor(at)
 		if err != nil {
 			return nil, err

@@ -77,9 +77,10 @@ func (n *node) fromBefore() *pageca.CA {
 	return ca
 }
 
-// own is the authority that the node hands out.
+// own is the authority that the node hands out once it has the address pageHost.
 func own(t *testing.T, p *Page) *pageca.CA {
 	t.Helper()
+	p.cas.cover(netip.MustParseAddr(pageHost))
 	k, _, _, _, err := p.cas.state()
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +91,13 @@ func own(t *testing.T, p *Page) *pageca.CA {
 // trusted reports whether a device with an authority opens a port of the page.
 func trusted(t *testing.T, p *Page, at port, ca *pageca.CA) bool {
 	t.Helper()
-	const host = "192.168.7.1"
+	return trustedAt(t, p, at, pageHost, ca)
+}
+
+const pageHost = "192.168.7.1"
+
+func trustedAt(t *testing.T, p *Page, at port, host string, ca *pageca.CA) bool {
+	t.Helper()
 	cert, err := p.TLS(at).GetCertificate(&tls.ClientHelloInfo{Conn: &connTo{addr: &net.TCPAddr{IP: net.ParseIP(host)}}})
 	if err != nil {
 		t.Fatal(err)

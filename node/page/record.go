@@ -37,12 +37,19 @@ type record struct {
 	Shared     uint8  `cbor:"3,keyasint,omitempty"` // sharedOff, sharedKept or sharedAsked
 	Generation uint32 `cbor:"4,keyasint,omitempty"` // with sharedKept: the generation of the network secret from which the kept CA is derived
 	Quiet      uint32 `cbor:"5,keyasint,omitempty"` // hours of running in which no device needed the network CA
+	// Exact is set if the node's CA certifies Addrs instead of all private addresses. A CA of
+	// release 2 or 3 stays as devices have installed it.
+	Exact bool     `cbor:"6,keyasint,omitempty"`
+	Addrs []string `cbor:"7,keyasint,omitempty"` // the most recently used first
+	// First is what Addrs was when the certificate was first made, which Issued records.
+	First  []string `cbor:"8,keyasint,omitempty"`
+	Issued bool     `cbor:"9,keyasint,omitempty"`
 }
 
 func newRecord() record {
 	seed := make([]byte, 32)
 	rand.Read(seed) // never fails: crypto/rand
-	return record{Seed: seed}
+	return record{Seed: seed, Exact: true}
 }
 
 // recordKey derives the key that encrypts the record.

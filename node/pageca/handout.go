@@ -10,6 +10,9 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,6 +48,8 @@ const (
 
 	// sharedPath is the prefix of those paths for the network CA.
 	sharedPath = "/network"
+	// firstPath is the prefix for Handout.First.
+	firstPath = "/first"
 )
 
 // Handout returns the handler that is served over plain HTTP while a phone is being set up. It
@@ -67,6 +72,9 @@ type Handout struct {
 	// for it. SharedPages returns the web app's URLs whose certificates that CA signs.
 	Shared      *CA
 	SharedPages func() []string
+	// First is the earliest certificate of CA, if new addresses have changed it since. A printed
+	// label may have its fingerprint.
+	First *CA
 }
 
 func (h *Handout) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -85,6 +93,9 @@ func (h *Handout) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path, ca := r.URL.Path, h.CA
 	if rest, ok := strings.CutPrefix(path, sharedPath); ok && h.Shared != nil {
 		path, ca = rest, h.Shared
+	}
+	if rest, ok := strings.CutPrefix(path, firstPath); ok && h.First != nil {
+		path, ca = rest, h.First
 	}
 	switch {
 	case path == PathDER:
@@ -125,8 +136,11 @@ func send(w http.ResponseWriter, r *http.Request, body []byte) {
 // language with the given code.
 func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, code string) {
 	pages := h.Pages
-	if ca != h.CA {
+	switch ca {
+	case h.Shared:
 		pages = h.SharedPages
+	case h.First:
+		pages = func() []string { return slices.DeleteFunc(h.Pages(), ca.excludesURL) }
 	}
 	sentences := words{Language: lang.Of(code), ca: ca}
 	if ca == h.CA {
@@ -137,7 +151,8 @@ func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, c
 	}
 	values := map[string]any{
 		"Style": template.CSS(style), "Words": sentences, "Fingerprint": lines(ca.Fingerprint()), "Pages": pages(),
-		"Whole": ca.Shared(), "Replaced": sentences.replacedCA, "Other": sentences.networkCAURL,
+		"Whole": ca.Shared(), "Exact": !ca.Shared() && ca.scope.Exact, "Replaced": sentences.replacedCA, "Other": sentences.networkCAURL,
+		"First": ca == h.CA && h.First != nil,
 		// Relative, because this page is also served under the web app's /install/.
 		"DER": PathDER[1:], "PEM": PathPEM[1:], "Profile": PathProfile[1:],
 	}
@@ -148,6 +163,16 @@ func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, c
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	send(w, r, b.Bytes())
+}
+
+// excludesURL reports whether a URL has an address that the CA may not certify.
+func (c *CA) excludesURL(page string) bool {
+	u, err := url.Parse(page)
+	if err != nil {
+		return true
+	}
+	addr, err := netip.ParseAddr(u.Hostname())
+	return err == nil && !c.VouchesFor(addr)
 }
 
 // lines splits a fingerprint into four lines of eight pairs of hex digits, so that a user can

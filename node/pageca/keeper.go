@@ -30,7 +30,7 @@ type Keeper struct {
 	log   *slog.Logger
 
 	mu          sync.Mutex
-	certs       map[string]issuedCert // by requested host name, or "" for all other requests; see CA.choose
+	certs       map[string]issuedCert // by requested host name or address, or "" for all other requests; see CA.choose
 	cachedNames Names                 // the cached result of k.names
 	cachedAt    time.Time             // when k.names was last called, by the monotonic clock
 }

@@ -12,7 +12,8 @@
 // # The two authorities
 //
 // The node's own CA has a random key, stored in the data directory and encrypted with the
-// node's key. It certifies private addresses, the node's names on the LAN, and the hosts in
+// node's key. It certifies the node's own private addresses (all private addresses if release 2
+// or 3 made it), the node's names on the LAN, and the hosts in
 // page.listen and page.allowed_hosts. When these change, devices that use the new ones must
 // install the CA again. Some Android releases do not enforce a CA's name constraints.
 //

@@ -18,16 +18,33 @@ var Private = []netip.Prefix{
 	netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"), netip.MustParsePrefix("fc00::/7"), netip.MustParsePrefix("fe80::/10"),
 }
 
-// A Scope holds the name constraints of a node's own CA (RFC 5280, section 4.2.1.10). Every scope
-// includes Private.
+// A Scope holds the name constraints of a node's own CA (RFC 5280, section 4.2.1.10). It includes
+// Private, unless it is Exact.
 type Scope struct {
 	Names []string // DNS names, with their subdomains
 	Nets  []netip.Prefix
+	Exact bool // the CA certifies no address outside Nets
+}
+
+// noAddress keeps an Exact scope from being empty, which would permit every address.
+var noAddress = netip.MustParsePrefix("0.0.0.0/32")
+
+// IsPrivate reports whether an address lies in Private.
+func IsPrivate(a netip.Addr) bool {
+	return slices.ContainsFunc(Private, func(p netip.Prefix) bool { return p.Contains(a) })
+}
+
+// implied returns the ranges that a scope has besides Nets.
+func (s Scope) implied() []netip.Prefix {
+	if s.Exact {
+		return []netip.Prefix{noAddress}
+	}
+	return Private
 }
 
 // normalized returns the scope sorted, and without duplicates or ranges that others cover.
 func (s Scope) normalized() Scope {
-	out := Scope{Nets: slices.Clone(Private)}
+	out := Scope{Nets: slices.Clone(s.implied()), Exact: s.Exact}
 	for _, n := range s.Names {
 		out.Names = append(out.Names, canonical(n))
 	}
@@ -42,7 +59,7 @@ func (s Scope) normalized() Scope {
 			out.Nets = append(out.Nets, p)
 		}
 	}
-	slices.SortFunc(out.Nets[len(Private):], func(a, b netip.Prefix) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(out.Nets[len(s.implied()):], func(a, b netip.Prefix) int { return strings.Compare(a.String(), b.String()) })
 	return out
 }
 
@@ -57,8 +74,8 @@ func (s Scope) ranges() (out []*net.IPNet) {
 
 func (s Scope) text() string { return fmt.Sprint(s.Names, s.Nets) }
 
-// Beyond lists what the CA may certify other than .local names and private addresses, that is, the
-// hosts from the node's settings.
+// Beyond lists what the CA may certify other than .local names and the ranges of Private: the
+// hosts from the node's settings and, in an Exact scope, the node's addresses.
 func (c *CA) Beyond() (out []string) {
 	if c.scope == nil {
 		return nil
@@ -68,7 +85,7 @@ func (c *CA) Beyond() (out []string) {
 			out = append(out, n)
 		}
 	}
-	for _, p := range c.scope.Nets[len(Private):] {
+	for _, p := range c.scope.Nets[len(c.scope.implied()):] {
 		if p.IsSingleIP() {
 			out = append(out, p.Addr().String())
 		} else {
@@ -135,7 +152,7 @@ func (c *CA) certifiable(n Names) (out Names) {
 //
 // A node's own CA gives each name a separate certificate. When the settings add a name, devices
 // may still have the CA certificate with its former constraints. Those devices then reject only
-// the new name's certificate.
+// the new name's certificate. An Exact scope does the same for addresses.
 func (c *CA) choose(serverName string, all Names) (cacheKey string, want Names) {
 	if c.scope == nil {
 		return "", all
@@ -147,7 +164,10 @@ func (c *CA) choose(serverName string, all Names) (cacheKey string, want Names) 
 	if len(all.Addrs) == 0 {
 		return "", all
 	}
-	return "", Names{Addrs: all.Addrs}
+	if c.scope.Exact {
+		cacheKey = all.Addrs[0].String()
+	}
+	return cacheKey, Names{Addrs: all.Addrs}
 }
 
 // covers reports whether all of m is in n.

@@ -217,7 +217,8 @@ func narrow(t *testing.T, p *browser.Page) {
 }
 
 // TestP02CertificateOnAPhone: without the authority the browser warns; with
-// it the page loads, at every address the machine has or gets, and by name.
+// it the page loads, at the machine's addresses and by name. A new address may be
+// another node's, so it needs the new certificate.
 func TestP02CertificateOnAPhone(t *testing.T) {
 	box := startNode(t)
 	ca := fetchCA(t, box)
@@ -242,9 +243,16 @@ func TestP02CertificateOnAPhone(t *testing.T) {
 
 	t.Cleanup(func() { must(t, readdress(secondIP, firstIP)) })
 	must(t, readdress(firstIP, secondIP))
-	must(t, p.Show("https://"+secondIP+":7443/", "the login after the address has changed", loginScreen))
+	moved := "https://" + secondIP + ":7443/"
+	refused, err = p.Visit(moved)
+	if want := "net::ERR_CERT_INVALID"; err != nil || refused != want {
+		t.Errorf("at a new address: got %q, %v; want %s", refused, err, want)
+	}
 
 	must(t, p.Show("https://"+name+":7443/", "the login by name", loginScreen))
+	renewed, err := browser.Eval[string](p, `fetch('/install/outrider-ca.pem').then((r) => r.text())`)
+	must(t, err)
+	must(t, phone(t, []byte(renewed), nil).Show(moved, "the login with the new certificate", loginScreen))
 	must(t, box.Stop())
 }
 
