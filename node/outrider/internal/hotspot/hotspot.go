@@ -19,11 +19,9 @@ import (
 	"slices"
 	"strings"
 
+	"outrider/mesh/here"
 	"outrider/store/keep"
 )
-
-// Address is the node's address on its hotspot, the same on every node.
-const Address = "10.42.0.1"
 
 const (
 	profileName = "outrider-hotspot"
@@ -43,6 +41,7 @@ type Hotspot struct {
 	SSID      string `json:"ssid,omitempty"`
 	Password  string `json:"password,omitempty"`
 	Interface string `json:"interface,omitempty"`
+	Address   string `json:"address,omitempty"` // the node's
 }
 
 // QRText is the text of a QR code that makes a phone's camera join the hotspot.
@@ -114,10 +113,13 @@ func (m Manager) On(ctx context.Context, h Hotspot) (Hotspot, error) {
 	h.On = true
 	h.SSID = cmp.Or(h.SSID, old.SSID, "outrider-"+random[:4])
 	h.Password = cmp.Or(h.Password, old.Password, random[4:20])
+	h.Address = cmp.Or(h.Address, old.Address, newAddress(here.Addrs()))
 	if h.Interface == "" && len(free) > 0 {
 		h.Interface = free[max(0, slices.Index(free, old.Interface))]
 	}
 	switch {
+	case !validAddress(h.Address):
+		return h, ErrAddress
 	case !h.valid():
 		return h, ErrInvalid
 	case !slices.Contains(all, h.Interface):
@@ -210,7 +212,7 @@ address1=%s/24
 
 [ipv6]
 method=ignore
-`, profileName, profileUUID, h.Interface, h.On, h.SSID, h.Password, Address)
+`, profileName, profileUUID, h.Interface, h.On, h.SSID, h.Password, h.Address)
 }
 
 func parseProfile(text string) Hotspot {
@@ -219,5 +221,6 @@ func parseProfile(text string) Hotspot {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[key] = value
 	}
-	return Hotspot{SSID: values["ssid"], Password: values["psk"], Interface: values["interface-name"]}
+	address, _, _ := strings.Cut(values["address1"], "/")
+	return Hotspot{Address: address, SSID: values["ssid"], Password: values["psk"], Interface: values["interface-name"]}
 }

@@ -22,7 +22,8 @@ func HotspotCmd(a *cli.App) *cobra.Command {
 		Short: "Turn the Wi-Fi hotspot for phones on or off",
 		Long: `Hotspot has NetworkManager run a WPA2 access point, now and at every boot, and
 prints its name, password and QR code. With status it shows them again.
-Name and password are generated once, and kept while it is off. Run it as root.
+Name, password and address are generated once, and kept while it is off. Run it
+as root.
 
 It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.`,
 		Example:     "  outrider hotspot on\n  outrider hotspot on --ssid truck-7 --interface wlan1\n  outrider hotspot off",
@@ -32,7 +33,7 @@ It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			ctx, on := cmd.Context(), args[0] == "on"
 			if !on && (want != hotspot.Hotspot{} || passwordFile != "") {
-				return cli.UsageError("--ssid, --interface and --password-file need the argument on")
+				return cli.UsageError("--ssid, --address, --interface and --password-file need the argument on")
 			}
 			if passwordFile != "" {
 				password, err := a.Password(ctx, passwordFile, "Wi-Fi password")
@@ -57,6 +58,7 @@ It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.
 		},
 	}
 	c.Flags().StringVar(&want.SSID, "ssid", "", "the Wi-Fi network's name")
+	c.Flags().StringVar(&want.Address, "address", "", "the node's IPv4 address on the hotspot; give each node its own")
 	c.Flags().StringVar(&want.Interface, "interface", "", "the Wi-Fi interface, even if it is in use")
 	c.Flags().StringVar(&m.Profiles, "profiles", "/etc/NetworkManager/system-connections", "where NetworkManager keeps its profiles")
 	cli.PasswordFlag(c, &passwordFile, "password-file", "the Wi-Fi password")
@@ -67,7 +69,7 @@ It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.
 func recordHotspot(a *cli.App, h hotspot.Hotspot) error {
 	var wifi home.WiFi
 	if h.On {
-		wifi = home.WiFi{SSID: h.SSID, Password: h.Password, Address: hotspot.Address}
+		wifi = home.WiFi{SSID: h.SSID, Password: h.Password, Address: h.Address}
 	}
 	dir, err := a.Dir()
 	if err == nil {
@@ -81,7 +83,7 @@ func recordHotspot(a *cli.App, h hotspot.Hotspot) error {
 
 func showHotspot(a *cli.App, h hotspot.Hotspot, err error) error {
 	switch {
-	case errors.Is(err, hotspot.ErrInvalid):
+	case errors.Is(err, hotspot.ErrInvalid), errors.Is(err, hotspot.ErrAddress):
 		return cli.UsageError("%v", err)
 	case errors.Is(err, fs.ErrPermission):
 		return &cli.Failure{Exit: cli.ExitSetup, Code: "setup", Message: err.Error(), Hint: "run this command as root"}
@@ -92,7 +94,7 @@ func showHotspot(a *cli.App, h hotspot.Hotspot, err error) error {
 	case !h.On:
 		a.Printf("the hotspot is off\n")
 	default:
-		a.Printf("Wi-Fi     %s\npassword  %s\naddress   %s on %s\n", cli.Clean(h.SSID), cli.Clean(h.Password), hotspot.Address, cli.Clean(h.Interface))
+		a.Printf("Wi-Fi     %s\npassword  %s\naddress   %s on %s\n", cli.Clean(h.SSID), cli.Clean(h.Password), cli.Clean(h.Address), cli.Clean(h.Interface))
 		showTextQR(a, h.QRText())
 	}
 	return a.WriteErr
