@@ -159,22 +159,33 @@ func TestRecentChatsAreReadableOffline(t *testing.T) {
 	s.Must(s.WaitMessage("QZ-order"))
 	pageIsHeld(s)
 	remember(s)
+	const passphrase = "four words for offline"
+	s.Must(s.Fill("#remember-passphrase", scenario.UserPassword+" and more"))
+	confirm(s, "remember", scenario.UserPassword)
+	s.Shows("#remember .error", "password")
+	judge(s, "offline-passphrase")
+	s.Must(s.Fill("#remember-passphrase", passphrase))
+	confirm(s, "remember", scenario.UserPassword)
+	s.Lacks("#remember-passphrase", "")
 	closeDialog(s)
 	bob.Run("send", "alice", "--burn", "1h", "QZ-burns")
 	s.Shows("#nav-badge", "")
 	bob.Run("send", "alice", "QZ-change")
 	holds(alice, s, "the copy", `const {state} = await import(`+module("model.mjs")+`); return !!state.recent?.(state.conversations[0].id)?.some((m) => m.text === 'QZ-change')`)
+	store := `(await import(` + module("keep/store.mjs") + `))`
+	holds(alice, s, "a key of release 3", `await `+store+`.tryWrite([{key: 'offline-key', value: 1}]); return true`)
 	net.leave()
 	reloadAway(s)
-	for _, plain := range []string{"QZ-", scenario.UserPassword} {
+	holds(alice, s, "no key of release 3", `return !await `+store+`.read('offline-key')`)
+	for _, plain := range []string{"QZ-", passphrase, scenario.UserPassword} {
 		if finds(s, plain) {
 			t.Errorf("the storage has %q", plain)
 		}
 	}
-	confirm(s, "offline", "not the password")
+	confirm(s, "offline", scenario.UserPassword)
 	s.Shows("#away .error", "wrong")
 	judge(s, "offline-locked")
-	confirm(s, "offline", scenario.UserPassword)
+	confirm(s, "offline", passphrase)
 	s.Shows("#banner", "Showing chats saved")
 	openChat(s, "bob")
 	s.Must(s.WaitMessage("QZ-order"))

@@ -23,7 +23,8 @@ export async function away(card, show) {
   const [lastUser, stored] = await Promise.all([slot(), recent.stored(), prepare()]);
   if (stored) {
     card.append(h('p', { class: 'away-kept' }, icon('lock'), h('span', t('keep.away.copy'))),
-      passwordForm('offline', t('keep.away.open'), (password) => recent.unlock(password).then((copy) => copy && card.isConnected && show(copy))));
+      passwordForm('offline', t('keep.away.open'), (passphrase) => recent.unlock(passphrase).then((copy) => copy && card.isConnected && show(copy)),
+        { name: t('keep.passphrase'), autocomplete: 'off' }));
     return;
   }
   if (!lastUser) return;

@@ -32,16 +32,23 @@ export function open() {
 /** @type {(el: HTMLElement, e: unknown) => void} */
 const failed = (el, e) => replace(el, h('p', { class: 'error', role: 'alert' }, errorText(e)));
 
+/** Asks for the password and, where an offline copy is allowed, its passphrase. @param {string} label @param {() => unknown} done */
+function rememberForm(label, done) {
+  const input = h('input', { id: 'remember-passphrase', type: 'password', autocomplete: 'off', maxlength: 1000, 'aria-describedby': 'passphrase-hint' });
+  const more = recent.allowed() ? h('div', { class: 'field' }, h('label', { for: input.id }, t('keep.passphrase')), input,
+    h('p', { class: 'quiet', id: 'passphrase-hint' }, t('watch.passphrase', { count: recent.MIN_PASSPHRASE }))) : null;
+  return passwordForm('remember', label, (password) => recent.remember(password, input.value).then(done), { kind: '', more });
+}
+
 /** @param {HTMLElement} el @param {boolean} remembered */
-function paintDevice(el, remembered) {
+async function paintDevice(el, remembered) {
   const group = forbidden('remember-browsers') || state.policy?.switches?.settings?.reauthenticate?.group;
-  const flip = () => {
-    paintDevice(el, !remembered);
-    el.focus();
-  };
-  const forget = () => recent.forget().then(() => api.call('DELETE', '/session/remember')).then(flip, (e) => failed(el, e));
+  const copied = remembered && await recent.hasPassphrase();
+  const repaint = (/** @type {boolean} */ now) => paintDevice(el, now).then(() => el.focus());
+  const forget = () => recent.forget().then(() => api.call('DELETE', '/session/remember')).then(() => repaint(false), (e) => failed(el, e));
+  const complete = remembered && (copied || !recent.allowed());
   replace(el, group ? forbiddenBy(group) : [
-    points([remembered ? 'delivered' : 'node', t('watch.does.resume')], recent.allowed() && [remembered ? 'delivered' : 'chats', t('watch.does.copy')]),
-    remembered ? h('button', { type: 'button', class: 'button wide', id: 'remember-forget', onclick: forget }, t('watch.forget'))
-      : passwordForm('remember', t('watch.remember'), (password) => recent.remember(password).then(flip), '')]);
+    points([remembered ? 'delivered' : 'node', t('watch.does.resume')], recent.allowed() && [copied ? 'delivered' : 'chats', t('watch.does.copy')]),
+    remembered ? h('button', { type: 'button', class: 'button wide', id: 'remember-forget', onclick: forget }, t('watch.forget')) : null,
+    complete ? null : rememberForm(t(remembered ? 'watch.copy' : 'watch.remember'), () => repaint(true))]);
 }
