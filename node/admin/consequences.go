@@ -38,6 +38,10 @@ func (s Losses) consequences(ctx context.Context, l *loss) consequences {
 	}
 	if !l.node.IsZero() {
 		c.addForNode(s.Office.Roster, l, s.Agreements(ctx))
+		if s.Gateways != nil {
+			c.addForCore(l.node, s.Gateways())
+		}
+		c.addForSecrets(l)
 		c.addForRemainingUsers(s.Office, state, l)
 	}
 	return c
@@ -83,6 +87,28 @@ func (c *consequences) addForNode(r *roster.Roster, l *loss, with wire.Agreement
 		}
 	}
 	c.add("node", "", "Other nodes reject the node, and it does not get the new network secret. Messages that only it holds are lost.")
+}
+
+// addForCore covers the node's access to a core. Only the gateways of the admin's own unit are known.
+func (c *consequences) addForCore(lost identity.NodeID, gateways []identity.NodeID) {
+	switch {
+	case !slices.Contains(gateways, lost):
+	case len(gateways) == 1:
+		c.add("only_gateway", "outrider core provision add NAME",
+			"The node is this unit's only gateway. Nothing reaches the core or other sites, not even this revocation, until another node has a backhaul.")
+	default:
+		c.add("gateway", "", "The node is one of this unit's %d gateways. The others take over its work.", len(gateways))
+	}
+	c.add("core", "outrider core provision remove NAME",
+		"If the node had credentials for a core, the core refuses them once another gateway brings this revocation, and a unit with no other gateway is cut off. "+
+			"Have the core's operator remove them too: the core cannot recognise credentials that were unused, or used only by release 3 or earlier.")
+}
+
+// addForSecrets lists what the node held that no revocation can end.
+func (c *consequences) addForSecrets(l *loss) {
+	c.add("phone_cas", "", `Phones still trust the node. Tell everybody who used it to remove the certificate "Outrider page of outrider-%.6s" and any named "Outrider pages", `+
+		"to delete its server connection and CA in their TAK app, and to forget its Wi-Fi network.", l.NodeID)
+	c.add("held", "", "The node held the list of users and nodes, the policies, and any passwords for its hotspot, proxies and TAK feeds. Change those passwords wherever else they are used.")
 }
 
 // addForRemainingUsers warns about users who are not revoked but may have keys on the lost

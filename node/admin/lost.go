@@ -18,6 +18,8 @@ type Losses struct {
 	Office     *Office
 	Policies   func() policy.State
 	Agreements func(context.Context) wire.Agreements
+	// Gateways returns the nodes with a backhaul that serve this one, which may be among them. It may be nil.
+	Gateways func() []identity.NodeID
 }
 
 // A loss is the plan of one revocation: the node, users and keys that it covers.

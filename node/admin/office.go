@@ -231,11 +231,17 @@ func (o *Office) NetworkWarnings() (codes []string) {
 	return codes
 }
 
-// Warnings returns warning codes for certificates of this node and its users that expire within
-// 30 days and have not been renewed.
+// Warnings returns warning codes for certificates of this node and its users that are revoked,
+// have expired, or expire within 30 days and have not been renewed.
 func (o *Office) Warnings() (codes []string) {
-	soon := o.Clock.Now().Add(deviceRenewAhead)
-	if until, ok := o.Roster.OwnUntil(); ok && until.Before(soon) {
+	now := o.Clock.Now()
+	soon := now.Add(deviceRenewAhead)
+	switch until, ok := o.Roster.OwnUntil(); {
+	case o.Roster.KeyRevoked(o.Home.ID().PublicKey()):
+		return []string{"node_revoked"}
+	case ok && until.Before(now):
+		codes = append(codes, "node_expired")
+	case ok && until.Before(soon):
 		codes = append(codes, "node_ends")
 	}
 	users, err := o.Home.Accounts.Users()
@@ -243,7 +249,10 @@ func (o *Office) Warnings() (codes []string) {
 		return codes
 	}
 	for _, id := range users {
-		if u, ok := o.Roster.User(id); ok && u.Until.Before(soon) {
+		switch u, ok := o.Roster.User(id); {
+		case ok && u.Until.Before(now):
+			codes = append(codes, "user_expired")
+		case ok && u.Until.Before(soon):
 			codes = append(codes, "user_ends")
 		}
 		for _, d := range o.Roster.Devices(id) {

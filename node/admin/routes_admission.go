@@ -301,7 +301,8 @@ func LossRoutes(revoke func(context.Context, wire.Loss) (wire.LossReport, error)
 			"set. A user's last device cannot be revoked alone (`409`). `dry_run` needs no password and changes nothing.\n\n" +
 			"Returns `node`, `node_id`, `names`, `devices`, `generation` and `consequences`, each with `code`, `text` and " +
 			"`next`, a command that deals with it. The codes are `archive`, `own_user`, `other_devices`, `rooms`, `user`, " +
-			"`held_back`, `device`, `admin`, `renewals`, `agreement`, `node`, `kept_device` and `unplaced`.",
+			"`held_back`, `device`, `admin`, `renewals`, `agreement`, `node`, `only_gateway`, `gateway`, `core`, " +
+			"`phone_cas`, `held`, `kept_device` and `unplaced`.",
 	})
 	return t
 }

@@ -154,9 +154,11 @@ func removeAdmin(ctx context.Context, a *cli.App, q wire.AdminRemoval, wordsFile
 		}
 		trial := q
 		trial.DryRun = true // catch a mistyped name before the user types 24 words
-		if _, err := c.Call(ctx, http.MethodPost, path, trial, nil); err != nil {
+		var preview wire.RemovedAdmin
+		if _, err := c.Call(ctx, http.MethodPost, path, trial, &preview); err != nil {
 			return err
 		}
+		warnOfDropped(ctx, a, preview.Dropped)
 		if err := provision.MustAdmin(ctx, a); err != nil {
 			return err
 		}
@@ -176,6 +178,7 @@ func removeAdmin(ctx context.Context, a *cli.App, q wire.AdminRemoval, wordsFile
 			a.Printf("no node of that admin is known here; if there is one: outrider revoke node\n")
 		}
 		if q.DryRun {
+			warnOfDropped(ctx, a, out.Dropped)
 			a.Printf("nothing was changed\n")
 			return
 		}

@@ -123,6 +123,7 @@ func admitRefuseCmd(a *cli.App) *cobra.Command {
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			cli.WarnOfArchiveUser(a, cli.ConsequencesForUsers(cmd.Context(), a, args[0]), "")
 			in := wire.AdminCall{Who: args[0]}
 			if err := a.AdminPassword(cmd.Context(), &in, file); err != nil {
 				return err

@@ -19,9 +19,10 @@ func NodeLostCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lost NODE",
 		Short: "Revoke a lost node and its users, after a preview",
-		Long: `Lost shows what revoking a node and its users does to rooms, the archive and
-agreements with other networks. With --yes it revokes them together and rotates
-the network secret once. Run it on an admin's node.
+		Long: `Lost shows what revoking a node and its users does to rooms, the archive, the
+core and agreements with other networks, and what else the node held. With --yes
+it revokes them together and rotates the network secret once. Run it on an
+admin's node.
 
 It finds the user whose join link made the node. Add its other users with
 --user; the preview lists candidates. If the node's user has moved, and was not
@@ -69,6 +70,7 @@ const withoutDryRun = "repeat without --dry-run to revoke"
 func revokeLoss(ctx context.Context, a *cli.App, in wire.Loss, passwordFile, howTo string) error {
 	verb := "would be revoked"
 	if !in.DryRun {
+		cli.WarnOfArchiveUser(a, cli.Consequences(ctx, a, in), "")
 		var asked wire.AdminCall
 		if err := a.AdminPassword(ctx, &asked, passwordFile); err != nil {
 			return err
@@ -95,15 +97,6 @@ func revokeLoss(ctx context.Context, a *cli.App, in wire.Loss, passwordFile, how
 	})
 }
 
-// consequencesOf returns none if the preview fails: the revocation itself then says why.
-func consequencesOf(ctx context.Context, a *cli.App, preview wire.Loss) []wire.Consequence {
-	var out wire.LossReport
-	if c, err := a.Client(); err == nil {
-		_, _ = c.Call(ctx, http.MethodPost, lostPath, preview, &out)
-	}
-	return out.Consequences
-}
-
 func showConsequences(a *cli.App, list []wire.Consequence) {
 	for _, c := range list {
 		a.Printf("- %s\n", cli.Clean(c.Text))
@@ -111,4 +104,15 @@ func showConsequences(a *cli.App, list []wire.Consequence) {
 			a.Printf("    %s\n", cli.Clean(c.Next))
 		}
 	}
+}
+
+// warnOfDropped warns if the removal of an admin invalidates the archive user.
+func warnOfDropped(ctx context.Context, a *cli.App, dropped []wire.Decision) {
+	var users []string
+	for _, d := range dropped {
+		if d.Kind == "users" {
+			users = append(users, d.ID)
+		}
+	}
+	cli.WarnOfArchiveUser(a, cli.ConsequencesForUsers(ctx, a, users...), "")
 }

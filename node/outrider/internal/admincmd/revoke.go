@@ -64,11 +64,12 @@ revocation rotates the network secret, and revoked nodes never get the new one.`
 			if dryRun {
 				return revokeLoss(cmd.Context(), a, preview, "", withoutDryRun)
 			}
+			follows := cli.Consequences(cmd.Context(), a, preview)
+			cli.WarnOfArchiveUser(a, follows, "")
 			in := wire.AdminCall{Kind: kind, Who: args[0]}
 			if err := a.AdminPassword(cmd.Context(), &in, file); err != nil {
 				return err
 			}
-			follows := consequencesOf(cmd.Context(), a, preview)
 			var out wire.Revoked
 			return a.Do(cmd.Context(), http.MethodPost, "/v1/network/revocations", in, &out, func() {
 				showRevoked(a, out)
@@ -107,6 +108,8 @@ already revoked are skipped.`,
 			in := wire.AdminAct{Kind: "user", Names: names, ForEver: forEver, DryRun: !forEver}
 			if nodes {
 				in.Kind = "node"
+			} else {
+				cli.WarnOfArchiveUser(a, cli.ConsequencesForUsers(cmd.Context(), a, names...), "")
 			}
 			var out wire.RevokedMany
 			show := func() { showRevokedMany(a, out, forEver) }

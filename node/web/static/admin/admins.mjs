@@ -6,6 +6,7 @@ import { label } from '../lib/text.mjs';
 import { get, mayAll, rehearse, session } from './calls.mjs';
 import { printKey } from './paper.mjs';
 import { act, actions, button, card, check, chip, choice, confirm, done, field, form, live, named, notice, quiet, screen, sheet, word } from './parts.mjs';
+import { archiveWarnings } from './successor.mjs';
 
 /** @typedef {{ id: string, role: string, name: string, here: boolean, removed: boolean }} Admin */
 
@@ -37,6 +38,7 @@ async function confirmRemoveAdmin(a) {
   const node = check('keep-node', t('admin.admins.keep_node'));
   const keptBoxes = kept.map((d, i) => ({ id: d.id, ...check(`kept-${i}`, [word(`admin.kind.${d.kind}`, d.kind), ': ', named(d.name || d.id)], true) }));
   confirm(t('admin.admins.remove'), [h('p', t('admin.admins.remove.about', { name: label(a.name) })), field(t('admin.root.words'), words), node.el,
+    await archiveWarnings(keptBoxes.map((s) => s.id)),
     keptBoxes.length ? h('fieldset', { class: 'choice' }, h('legend', t('admin.admins.kept')), keptBoxes.map((s) => s.el)) : null],
   () => act('/network/admins/remove', { who: a.id, words: words.value, keep_node: node.input.checked, without: keptBoxes.filter((s) => !s.input.checked).map((s) => s.id) }).then(() => t('admin.sent')), true);
 }

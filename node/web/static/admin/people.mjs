@@ -10,6 +10,7 @@ import { howRead } from './lists.mjs';
 import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
 import { act, actions, button, card, chip, choice, chooser, confirm, facts, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { archiveWarnings } from './successor.mjs';
 import { suspendButtons, suspendList } from './suspend.mjs';
 
 /** @typedef {{ user_id: string, name: string, state: string, guest?: boolean, suspended?: boolean, groups?: string[] }} Person */
@@ -54,7 +55,7 @@ function revokeList() {
     const body = { kind: 'user', names: list.map((r) => r.name) };
     const { names } = await rehearse('/admin/revocations', body);
     if (names.length === 0) throw mend(t('admin.nothing'));
-    confirm(t('admin.revoke'), [h('p', t('admin.revoke.these', { n: names.length })), points(names.map(named)), howRead(list)],
+    confirm(t('admin.revoke'), [h('p', t('admin.revoke.these', { n: names.length })), points(names.map(named)), howRead(list), await archiveWarnings(names)],
       () => act('/admin/revocations', { ...body, for_ever: true }).then(() => t('admin.sent')), true);
   }));
 }
@@ -79,7 +80,7 @@ function admit(e) {
 function pendingCard(enrolments, endings) {
   const undecided = enrolments.filter((e) => e.state !== 'unused');
   if (undecided.length + endings.length === 0) return null;
-  const refuse = (/** @type {Enrolment} */ e) => confirm(t('admin.refuse'), [h('p', t('admin.refuse.about', { name: label(e.name) }))],
+  const refuse = async (/** @type {Enrolment} */ e) => confirm(t('admin.refuse'), [h('p', t('admin.refuse.about', { name: label(e.name) })), await archiveWarnings([e.name])],
     () => act('/network/enrolments/refuse', { who: e.id }).then(() => t('admin.sent')), true);
   const renew = () => confirm(t('admin.renew'), [h('p', t('admin.renew.about'))], () => act('/network/renew').then((n) => t('admin.renew.done', n)));
   const decisionList = (/** @type {Enrolment[]} */ list) => h('ul', { class: 'lines' }, list.map((e) => h('li',
