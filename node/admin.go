@@ -45,7 +45,7 @@ func (n *member) policies() rules.Service {
 }
 
 func (n *member) losses() admin.Losses {
-	return admin.Losses{Office: n.admin, Policies: n.rules.State, Agreements: n.border.Agreements}
+	return admin.Losses{Office: n.admin, Policies: n.rules.State, Agreements: n.border.Agreements, Gateways: n.coreAccess().Nodes}
 }
 
 func (n *member) configLinks() configlink.Service {

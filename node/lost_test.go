@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"outrider/field-tests/wait"
+	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/offline/roster"
 )
 
 // awaitPreview waits until a dry run names these users and consequences.
@@ -50,9 +53,9 @@ func TestALostNodeIsPreviewedAndRevokedWithItsUsers(t *testing.T) {
 		"group": "default", "push": true, "compliance": "keeper", "rooms": []string{"Command"}, "admin_password": adminPassword,
 	}, nil))
 
-	s.awaitPreview(wire.Loss{Node: "keeper"}, "keeper archive rooms user held_back node unplaced")
+	s.awaitPreview(wire.Loss{Node: "keeper"}, "keeper archive rooms user held_back node core phone_cas held unplaced")
 	both := wire.Loss{Node: "keeper", Users: []string{"mora"}}
-	s.awaitPreview(both, "keeper mora archive rooms user rooms user held_back node")
+	s.awaitPreview(both, "keeper mora archive rooms user rooms user held_back node core phone_cas held")
 	s.awaitPreview(wire.Loss{Users: []string{aliceName}}, aliceName+" own_user rooms user held_back")
 	wantCode(t, s.lose(wire.Loss{Node: "keeper", Users: []string{"nobody"}}), "not_found")
 
@@ -73,9 +76,9 @@ func TestANodeKeepsTheNameOfItsRevokedUser(t *testing.T) {
 	h := s.join(link, password)
 	up(t, h, s.settings())
 	s.admin.awaitCredentials(delta, "device")
-	s.awaitPreview(wire.Loss{Node: "delta"}, "delta user held_back node")
+	s.awaitPreview(wire.Loss{Node: "delta"}, "delta user held_back node core phone_cas held")
 	s.revoke("user", "delta")
-	s.awaitPreview(wire.Loss{Node: "delta"}, "node")
+	s.awaitPreview(wire.Loss{Node: "delta"}, "node core phone_cas held")
 	s.revoke("node", "delta")
 	s.admin.awaitLink(h.ID(), false)
 }
@@ -125,4 +128,27 @@ func TestThePreviewNamesTheAgreementsOfALostGateway(t *testing.T) {
 	if text := fmt.Sprint(out.Consequences); err != nil || !contains(text, "hawk") || contains(text, "kite") {
 		t.Errorf("%s, %v", text, err)
 	}
+}
+
+func TestThePreviewNamesTheOnlyGateway(t *testing.T) {
+	t.Parallel()
+	h, _, _ := founded(t)
+	var n *Node
+	upWith(t, h, onLoopback(t), func(of *Node) { n = of })
+	l, lost := n.member.losses(), newHome(t).ID()
+	for want, gateways := range map[string][]identity.NodeID{"only_gateway": {lost}, "gateway": {h.ID(), lost}, "core": {h.ID()}} {
+		l.Gateways = func() []identity.NodeID { return gateways }
+		out, err := l.Revoke(t.Context(), wire.Loss{Node: lost.String(), DryRun: true})
+		if err != nil || out.Consequences[1].Code != want {
+			t.Errorf("consequences = %v, %v; want %s in the second place", out.Consequences, err, want)
+		}
+	}
+}
+
+func TestAnExpiredCertificateIsNotSaidToExpireSoon(t *testing.T) {
+	t.Parallel()
+	r := upWith(t, foundedBefore(t), onLoopback(t), later(roster.NodeLease+100*24*time.Hour))
+	r.awaitWarning("node_expired", true)
+	r.awaitWarning("node_ends", false)
+	r.awaitWarning("user_ends", false)
 }

@@ -21,6 +21,7 @@ import (
 	"outrider/node/internal/trust"
 	"outrider/node/reach"
 	"outrider/node/uplink"
+	"outrider/offline/coresync"
 	"outrider/offline/federation"
 	"outrider/offline/roster"
 	"outrider/store"
@@ -121,6 +122,7 @@ func (n *member) newUplink() *uplink.Uplink {
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
 		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, Urgent: n.roster.Urgent,
 		Dial: n.around.DialCore, StreamPair: n.around.StreamPair,
+		Member: &coresync.Membership{Network: n.root.ID(), Root: n.root.Key(), Node: n.home.ID(), Proofs: n.roster.Proofs, Changed: n.roster.Changed},
 	})
 }
 

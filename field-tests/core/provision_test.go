@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ import (
 
 // TestCoreProvisioned does what `outrider core provision` prints: three servers
 // with a desk each and two nodes are started from the written files alone. Mail
-// crosses, also when a server has died with its desk.
+// crosses, also when a server has died with its desk. A lost node is then refused.
 func TestCoreProvisioned(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -63,6 +64,14 @@ func TestCoreProvisioned(t *testing.T) {
 		end(cmd)
 	}
 	say("one is gone")
+
+	_, err = u.Alpha.CLI(ctx, scenario.AdminPassword+"\n", "node", "lost", "bob", "--yes", "--admin-password-file", "-")
+	must(t, err)
+	must(t, scenario.Poll(ctx, "the core to refuse the lost node", func() (bool, error) {
+		_, _ = u.Bravo.CLI(ctx, "", "core", "sync", "--wait", "1s") // makes a request
+		status, err := u.Bravo.CLI(ctx, "", "core", "status")
+		return strings.Contains(string(status), "revoked node"), err
+	}))
 }
 
 // service runs a program in a folder until the test ends.
