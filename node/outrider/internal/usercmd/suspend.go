@@ -45,6 +45,10 @@ func suspensionCmd(a *cli.App, verb, done, short, long string) *cobra.Command {
 			if len(names) == 0 {
 				return cli.UsageError("name a user, or give --list FILE")
 			}
+			if verb == "suspend" {
+				cli.WarnOfArchiveUser(a, cli.ConsequencesForUsers(cmd.Context(), a, names...),
+					"This suspends the archive user. The archive records nothing meanwhile, and misses the messages that expire.")
+			}
 			var out wire.Suspended
 			if dryRun {
 				return a.Do(cmd.Context(), http.MethodPost, "/v1/admin/"+verb, wire.Suspension{Names: names, DryRun: true}, &out, func() {
