@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+const expiredHint = "check the date here and on the admin's node, and confirm it on both (outrider clock confirm); then bring them into contact. If that does not renew it, the admin runs outrider admit list"
+
 // knownWarnings lists every warning. A code never changes its meaning.
 var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"age_uncertain", "how long this node was switched off is not known: messages may live longer here than meant", "nothing is lost; connect GPS or NTP and it is counted"},
@@ -30,11 +32,14 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"join_void", "the join link of this node had expired when it was used, so it cannot connect to other nodes", "ask the admin for a new link, then outrider join; what is stored here is kept"},
 	{"members_end", "certificates of users or nodes expire within 30 days, or have expired, and are not renewed automatically", "outrider admit list says whose, and what to do"},
 	{"node_ends", "this node's certificate expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
+	{"node_expired", "this node's certificate has expired, so other nodes may refuse it", expiredHint},
+	{"node_revoked", "this node is revoked, so other nodes and the core refuse it", "erase it (outrider destroy), and ask an admin for a new join link"},
 	{"page_shared", "this device opened the web app with the CA that all nodes of the network share, so any of them can impersonate it", "open /install/ in the web app and install this node's own certificate"},
 	{"policy_lost", "this node's policies were damaged on its disk: files and positions are refused until they come again", "meet another node; a policy that came by link or file is applied again with outrider policy apply"},
 	{"renewal_off", "no certificate of this network renews itself yet", "type the admin password once: outrider admit renew"},
 	{"store_full", "this node's store is more than 90 % full; messages and files that do not fit are refused", "outrider doctor tells what fills it; raise store.limit_mb or store.files_limit_mb, or bring the node in range of its messages' recipients"},
 	{"user_ends", "the certificate of a user of this node expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
+	{"user_expired", "the certificate of a user of this node has expired", expiredHint},
 }
 
 // Warned returns the warnings with the given codes, and skips unknown codes. For "disk_full",

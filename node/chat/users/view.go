@@ -104,6 +104,12 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 			return chat.Reason{Code: "no_agreement", Text: "no agreement with the network of " + name + " covers you both now", Hint: "it is sent automatically if the admins make one in its lifetime; or recall it"}
 		}
 		if _, ok := vw.epochs.ReaderRecipients(nil); !ok {
+			for _, reader := range vw.arch.State.Readers {
+				if vw.Cfg.Roster.Revoked(reader.User) {
+					return chat.Reason{Code: "archive_revoked", Text: "this network is archived, and its archive user is revoked",
+						Hint: "reach an admin by other means: the message is sent once they name another archive user, or none"}
+				}
+			}
 			return chat.Reason{Code: "no_archive_keys", Text: "this network is archived, and the keys of its archive have not arrived at this node",
 				Hint: "they come automatically with the next contact that has them; the message is then sent automatically"}
 		}

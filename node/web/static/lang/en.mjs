@@ -346,6 +346,8 @@ export default {
   'hint.no_agreement': 'It is sent automatically if the admins make one in its lifetime.',
   'reason.no_archive_keys': 'This network is archived, and the keys of its archive have not arrived at this node.',
   'hint.no_archive_keys': 'The message is sent automatically when a contact brings them.',
+  'reason.archive_revoked': 'This network’s archive user is revoked.',
+  'hint.archive_revoked': 'Reach an admin by other means. The message is sent once they name another, or none.',
   'reason.catching_up': 'This node was restored from a backup, and asks the members whether anybody has been removed since.',
   'hint.catching_up': 'It is sent when they answer, or after a day (FLASH: two minutes). Retry sends it now, to the members known here.',
   'reason.archive_started': 'It was written before this node knew that the network is archived, and is not delivered without the archive.',
