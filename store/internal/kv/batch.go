@@ -22,7 +22,10 @@ type entry struct {
 	delete     bool
 }
 
-func (e entry) cost() int { return len(e.key) + len(e.value) + entryBytes }
+func (e entry) cost() int { return Cost(e.key, e.value) }
+
+// Cost is what one change counts against MaxBatch, in bytes.
+func Cost(key, value []byte) int { return len(key) + len(value) + entryBytes }
 
 // Set puts value at key. The batch keeps both slices.
 func (b *Batch) Set(key, value []byte) { b.add(entry{key: key, value: value}) }
@@ -122,5 +125,12 @@ func (b *Batch) Puts(prefix []byte) iter.Seq[[]byte] {
 				return
 			}
 		}
+	}
+}
+
+// Each visits all changes.
+func (b *Batch) Each(visit func(key, value []byte, deleted bool)) {
+	for _, e := range b.entries {
+		visit(e.key, e.value, e.delete)
 	}
 }

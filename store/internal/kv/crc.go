@@ -90,3 +90,16 @@ func repairByTrial(b []byte, valid func() bool) bool {
 	}
 	return false
 }
+
+// PutCRC sets the last 4 bytes of block to the CRC of the others.
+func PutCRC(block []byte) {
+	end := len(block) - 4
+	binary.BigEndian.PutUint32(block[end:], crcOf(block[:end]))
+}
+
+// RepairCRC corrects one changed byte in a block that PutCRC has completed, and reports whether
+// the CRC is right afterwards.
+func RepairCRC(block []byte) bool {
+	data, sum := block[:len(block)-4], block[len(block)-4:]
+	return repairStoredCRC(data, sum) || repairByCRC(data, binary.BigEndian.Uint32(sum))
+}

@@ -116,7 +116,8 @@ type DB struct {
 	unreadable error
 	dead       chan struct{} // closed when broken is set
 
-	users users
+	users     users
+	snapshots snapshots
 }
 
 // Open opens or creates the map in dir.
@@ -256,7 +257,7 @@ func (d *DB) Get(key []byte) ([]byte, error) {
 // goroutine, and holds the snapshot from its first Get until Close.
 type View struct {
 	d   *DB
-	txn *badger.Txn
+	txn *snapshot
 }
 
 // View returns a view, which must be closed.
@@ -265,7 +266,7 @@ func (d *DB) View() *View { return &View{d: d} }
 // Close releases the snapshot.
 func (v *View) Close() {
 	if v.txn != nil {
-		v.txn.Discard()
+		v.d.release(v.txn)
 		v.txn = nil
 		v.d.users.leave()
 	}
@@ -294,12 +295,6 @@ func (v *View) Get(key []byte) (_ []byte, err error) {
 	return value, nil
 }
 
-// snapshot returns a transaction that reads what is there now.
-func (d *DB) snapshot() (txn *badger.Txn) {
-	d.o.Apart(func() { txn = d.db.NewTransaction(false) })
-	return txn
-}
-
 // A Range says which keys Scan visits: those that begin with Prefix, from
 // From on (inclusive, if it is set), backwards if Reverse.
 type Range struct {
@@ -322,7 +317,7 @@ func (d *DB) Scan(r Range) iter.Seq2[Pair, error] {
 		}
 		defer d.users.leave()
 		txn := d.snapshot()
-		defer txn.Discard()
+		defer d.release(txn)
 		it := txn.NewIterator(badger.IteratorOptions{Prefix: r.Prefix, Reverse: r.Reverse})
 		defer it.Close()
 		for move := func() { it.Seek(r.start()) }; ; move = it.Next {
@@ -387,7 +382,11 @@ func (d *DB) Write(b *Batch) error {
 	if d.ReadOnly() {
 		return d.mend(b)
 	}
+	before := d.snapshot()
+	d.share(before)
 	refused, err := d.commit(d.db, b)
+	d.share(nil)
+	d.release(before)
 	if refused != nil {
 		return fmt.Errorf("kv: write: %w", translate(refused))
 	}

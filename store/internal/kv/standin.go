@@ -134,7 +134,7 @@ func walkFiles(dir string, visit func(key []byte, v y.ValueStruct)) error {
 // goroutine may be using the database yet.
 func (d *DB) Unsettle() error {
 	if !d.ReadOnly() {
-		return nil
+		return d.healer().unsettle()
 	}
 	if d.standIn == nil {
 		d.o.Apart(func() { _ = d.db.Close() }) // it has written nothing that could fail
