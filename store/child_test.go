@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -73,6 +74,11 @@ func runChild(mode string) error {
 	c.say("up")
 	if mode == "steps" {
 		return c.steps()
+	}
+	if round, _ := strconv.Atoi(c.round); round%4 != 1 { // the others run as during an update's trial
+		if err := c.store.StartJournal(); err != nil {
+			return err
+		}
 	}
 	return c.load()
 }

@@ -1,9 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"outrider/store/internal/kv"
 	"outrider/store/internal/segment"
@@ -14,6 +16,16 @@ import (
 // ends before the disk has been asked, nothing was changed and the error is
 // the context's; after that Commit waits for the outcome.
 func (s *Store) Commit(ctx context.Context, ops ...Op) error {
+	if err := s.Stage(ctx, ops...); err != nil || len(ops) == 0 {
+		return err
+	}
+	return s.sync()
+}
+
+// Stage is Commit without the wait for the disk. Reads see the changes at once, and they become
+// durable with the next sync, within a minute. A crash that loses them also loses all later
+// changes. Before StartJournal, Stage is the same as Commit.
+func (s *Store) Stage(ctx context.Context, ops ...Op) error {
 	if len(ops) == 0 {
 		return nil
 	}
@@ -29,6 +41,19 @@ func (s *Store) Commit(ctx context.Context, ops ...Op) error {
 // together share one sync of the disk. When ctx ends before the disk has been
 // asked, nothing was changed and every error is the context's.
 func (s *Store) CommitEach(ctx context.Context, txns [][]Op) []error {
+	errs := s.StageEach(ctx, txns)
+	if !slices.Contains(errs, nil) {
+		return errs
+	}
+	syncErr := s.sync()
+	for i := range errs {
+		errs[i] = cmp.Or(errs[i], syncErr)
+	}
+	return errs
+}
+
+// StageEach is CommitEach without the wait for the disk; see Stage.
+func (s *Store) StageEach(ctx context.Context, txns [][]Op) []error {
 	errs := make([]error, len(txns))
 	calls := make([]*call, len(txns)) // nil: not even a transaction
 	list := &call{}
@@ -170,11 +195,10 @@ func (s *Store) commitSome(calls []*call) int {
 // gather applies calls one after the other, leaving out those that fail, until
 // the batch is full.
 func (s *Store) gather(calls []*call) (t *tx, n int) {
-	view := s.kv.View()
-	defer view.Close()
 	t = s.newTx()
-	t.read = view.Get
 	room := s.room()
+	t.index = s.index.View()
+	defer t.index.Close()
 	for n < len(calls) {
 		c := calls[n]
 		if !c.failed {
@@ -248,6 +272,9 @@ func (s *Store) appendPayloads(t *tx) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
+	if s.index.Active() {
+		return nil // write stages them
+	}
 	err := s.log.Append(t.items, t.places)
 	if err == nil {
 		return nil
@@ -274,20 +301,38 @@ func (s *Store) write(t *tx) error {
 	if t.batch.Len() == 0 {
 		return nil
 	}
-	if err := s.kv.Write(&t.batch); err != nil {
-		err = fmt.Errorf("store: commit: %w", translate(err))
-		if !errors.Is(err, ErrTooLarge) && !errors.Is(err, ErrClosed) {
-			s.breakDown(err)
-		}
-		return err
+	if err := s.writeIndex(t); err != nil {
+		return fmt.Errorf("store: commit: %w", err)
 	}
 	s.adopt(t.state)
+	s.removeSegments(dead)
+	return nil
+}
+
+func (s *Store) writeIndex(t *tx) error {
+	if s.index.Active() {
+		return s.index.Stage(&t.batch, segment.Runs(t.items, t.places))
+	}
+	err := translate(s.kv.Write(&t.batch))
+	if err != nil && !errors.Is(err, ErrTooLarge) && !errors.Is(err, ErrClosed) {
+		s.breakDown(err)
+	}
+	return err
+}
+
+// removeSegments deletes segments, once neither the index nor the journal refers to them.
+func (s *Store) removeSegments(dead []uint32) {
+	if len(dead) > 0 && s.index.Active() {
+		if err := s.index.Checkpoint(); err != nil {
+			s.o.Log.Warn("store: dead segments stay until the next start", "err", err)
+			return
+		}
+	}
 	for _, n := range dead {
 		if err := s.log.Remove(n); err != nil { // the next Open tries again
 			s.o.Log.Warn("store: cannot remove a dead segment", "err", err)
 		}
 	}
-	return nil
 }
 
 func (s *Store) adopt(st state) {

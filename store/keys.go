@@ -7,14 +7,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// formatVersion is written once, when a store is created.
-const formatVersion = 1
+// The formats of a store.
+const (
+	formatVersion = 1 // every release reads it
+	journalFormat = 2 // the same, with a journal or with entries in BucketVaultLog
+)
 
 // Keys of the index. Numbers are big-endian, so that order is numerical;
 // precedence p is written as 255-p, so that the highest comes first.
 //
 //	v                                     format version
 //	e                                     epoch
+//	w                                     generation of the journal
 //	s                                     counters
 //	g segment(4)                          end and live bytes of a payload segment
 //	b id(16)                              record of a bundle

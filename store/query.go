@@ -69,7 +69,7 @@ func (s *Store) bundlesByID(q Query) iter.Seq2[Record, error] {
 		if q.After != nil {
 			r.From = keyBundle(q.After.ID)
 		}
-		for p, err := range s.kv.Scan(r) {
+		for p, err := range s.index.Scan(r) {
 			if err != nil {
 				yield(Record{}, fmt.Errorf("store: list bundles: %w", err))
 				return
@@ -93,7 +93,7 @@ func (s *Store) bundlesByIndex(q Query) iter.Seq2[Record, error] {
 		if after != nil {
 			r.From = after
 		}
-		for p, err := range s.kv.Scan(r) {
+		for p, err := range s.index.Scan(r) {
 			if err != nil {
 				yield(Record{}, fmt.Errorf("store: list bundles: %w", err))
 				return
@@ -231,7 +231,7 @@ func (r Record) verify(payload []byte) error {
 
 // Purge returns the purge record of a bundle.
 func (s *Store) Purge(id bundle.ID) (Purge, error) {
-	raw, err := s.kv.Get(keyPurge(id))
+	raw, err := s.index.Get(keyPurge(id))
 	if err != nil {
 		return Purge{}, fmt.Errorf("store: purge record of %v: %w", id, err)
 	}
@@ -241,7 +241,7 @@ func (s *Store) Purge(id bundle.ID) (Purge, error) {
 // Purges visits all purge records, in no particular order.
 func (s *Store) Purges() iter.Seq2[Purge, error] {
 	return func(yield func(Purge, error) bool) {
-		for p, err := range s.kv.Scan(kv.Range{Prefix: []byte{prefixPurge}}) {
+		for p, err := range s.index.Scan(kv.Range{Prefix: []byte{prefixPurge}}) {
 			if err != nil {
 				yield(Purge{}, fmt.Errorf("store: list purge records: %w", err))
 				return
@@ -265,7 +265,7 @@ type Expiry struct {
 // earliest first, and at most limit of them (0 is no limit).
 func (s *Store) Expiring(until uint64, limit int) iter.Seq2[Expiry, error] {
 	return limited(func(yield func(Expiry, error) bool) {
-		for p, err := range s.kv.Scan(kv.Range{Prefix: []byte{prefixDue}, KeysOnly: true}) {
+		for p, err := range s.index.Scan(kv.Range{Prefix: []byte{prefixDue}, KeysOnly: true}) {
 			if err != nil {
 				yield(Expiry{}, fmt.Errorf("store: list expiries: %w", err))
 				return
@@ -283,7 +283,7 @@ func (s *Store) Get(bucket, key string) ([]byte, error) {
 	if err := checkBucket(bucket, key); err != nil {
 		return nil, err
 	}
-	v, err := s.kv.Get(keyBucket(bucket, key))
+	v, err := s.index.Get(keyBucket(bucket, key))
 	if err != nil {
 		return nil, fmt.Errorf("store: get from bucket %q: %w", bucket, err)
 	}
@@ -304,7 +304,7 @@ func (s *Store) List(bucket, prefix string) iter.Seq2[KV, error] {
 			return
 		}
 		skip := len(keyBucket(bucket, ""))
-		for p, err := range s.kv.Scan(kv.Range{Prefix: keyBucket(bucket, prefix)}) {
+		for p, err := range s.index.Scan(kv.Range{Prefix: keyBucket(bucket, prefix)}) {
 			if err != nil {
 				yield(KV{}, fmt.Errorf("store: list bucket %q: %w", bucket, err))
 				return

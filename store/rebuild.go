@@ -35,6 +35,9 @@ func (s *Store) rebuildIndex() error {
 	if err := s.kv.Unsettle(); err != nil {
 		return fmt.Errorf("store: rebuild the index: %w", translate(err))
 	}
+	if err := s.stopJournal(); err != nil {
+		return err
+	}
 	r := &rebuild{s: s, state: newState(), convs: map[[32]byte]uint64{}}
 	for _, step := range []func(){r.checkPurges, r.checkBundles, r.dropStaleIndexKeys, r.checkRows, r.dropStaleLocators, r.rebuildConversations, r.checkSegments, r.writeMetadata, r.flush} {
 		step()
@@ -273,11 +276,10 @@ func (r *rebuild) checkSegments() {
 // bundles are not reused.
 const seqGap = 1 << 20
 
-// writeMetadata writes the format version, a new epoch and the counters.
+// writeMetadata writes a new epoch and the counters.
 func (r *rebuild) writeMetadata() {
 	var epoch [8]byte
 	rand.Read(epoch[:])
-	r.set(keyVersion, []byte{formatVersion})
 	r.set(keyEpoch, epoch[:])
 	r.state.count.lastSeq += seqGap
 	r.state.put(&r.batch)

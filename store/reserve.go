@@ -73,9 +73,15 @@ func (s *Store) Resume() error {
 }
 
 func (s *Store) resume() error {
+	if !s.ReadOnly() {
+		return nil
+	}
 	free, err := s.o.FS.Free(s.dir)
 	if err == nil {
 		err = s.o.checkFree(free)
+	}
+	if err == nil {
+		err = s.log.Flush() // before the index, which may already name a recovered journal's payloads
 	}
 	if err == nil {
 		err = s.kv.Resume()
@@ -83,6 +89,12 @@ func (s *Store) resume() error {
 	if err == nil && s.fresh {
 		err = s.writeSelf()
 		s.fresh = false
+	}
+	if err == nil {
+		err = s.stopJournal()
+		if err != nil {
+			s.breakDown(err) // later commits must not bypass the recovered ones
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("store: resume: %w", translate(err))

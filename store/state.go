@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 
+	"outrider/store/internal/journal"
 	"outrider/store/internal/kv"
 	"outrider/store/internal/segment"
 )
@@ -157,7 +158,7 @@ func parseCounters(raw []byte) (counters, error) {
 	return n, nil
 }
 
-func readState(db *kv.DB) (state, error) {
+func readState(db *journal.DB) (state, error) {
 	st := newState()
 	raw, err := db.Get(keyCounters)
 	if err != nil {

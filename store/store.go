@@ -4,11 +4,12 @@
 //
 // Everything but blobs changes through Commit: a list of Ops that happen together
 // or not at all, and that are on the disk when Commit returns. Concurrent calls
-// share one sync of the disk.
+// share one sync of the disk. Stage makes the same changes without waiting for it.
 //
 // On disk, below the folder given to Open:
 //
 //	index/             ordered map (store/internal/kv): records and indexes, see keys.go
+//	journal            the latest commits, after StartJournal (store/internal/journal)
 //	payload/*.seg      payloads in append-only segments (store/internal/segment)
 //	blobs/xx/<root>.*  leaves of blobs with what proves them, see blobs.go
 //
@@ -16,6 +17,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -27,6 +29,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/store/internal/fault"
 	"outrider/store/internal/group"
+	"outrider/store/internal/journal"
 	"outrider/store/internal/kv"
 	"outrider/store/internal/segment"
 	"outrider/store/internal/vfs"
@@ -131,6 +134,7 @@ type Store struct {
 	dir   string
 	o     Options
 	kv    *kv.DB
+	index *journal.DB // kv, with the changes that have not reached it yet
 	log   *segment.Log
 	group group.Group[*call]
 	ended bool // used by the group: Close has begun
@@ -169,14 +173,22 @@ func Open(dir string, o Options) (_ *Store, err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.Close())
+			err = errors.Join(err, s.closeFiles())
 		}
 	}()
 	if full != nil {
 		o.Log.Warn("store: the disk is full: read-only until space is freed", "why", full)
 	}
+	if err := s.recoverJournal(); err != nil {
+		return nil, err
+	}
 	if err := s.loadState(); err != nil {
 		return nil, err
+	}
+	if !s.ReadOnly() {
+		if err := s.stopJournal(); err != nil {
+			return nil, err
+		}
 	}
 	if err := s.openSegments(); err != nil {
 		return nil, err
@@ -212,7 +224,7 @@ func translate(err error) error {
 // loadState reads what the store knows of itself, or writes it for the first
 // time. After damage to the index it is worked out anew.
 func (s *Store) loadState() error {
-	version, err := s.kv.Get(keyVersion)
+	version, err := s.index.Get(keyVersion)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return fmt.Errorf("store: open: %w", err)
 	}
@@ -225,8 +237,8 @@ func (s *Store) loadState() error {
 	switch {
 	case fresh:
 		return s.initState()
-	case len(version) > 0 && (len(version) != 1 || version[0] != formatVersion):
-		return fmt.Errorf("store: open %s: format %x is not the %d this program knows: use the program that wrote it, or a newer one", s.dir, version, formatVersion)
+	case len(version) > 0 && (len(version) != 1 || version[0] != formatVersion && version[0] != journalFormat):
+		return fmt.Errorf("store: open %s: format %x is not the %d this program knows: use the program that wrote it, or a newer one", s.dir, version, journalFormat)
 	}
 	if s.kv.Unsettled() || len(version) == 0 || s.readSelf() != nil {
 		if err := s.rebuildIndex(); err != nil {
@@ -238,12 +250,12 @@ func (s *Store) loadState() error {
 
 // readSelf reads epoch, counters and the fill of segments.
 func (s *Store) readSelf() error {
-	epoch, err := s.kv.Get(keyEpoch)
+	epoch, err := s.index.Get(keyEpoch)
 	if err != nil || len(epoch) != len(s.epoch) {
 		return fmt.Errorf("store: open %s: epoch unreadable (%v): %w", s.dir, err, ErrCorrupt)
 	}
 	copy(s.epoch[:], epoch)
-	s.state, err = readState(s.kv)
+	s.state, err = readState(s.index)
 	if err != nil {
 		return fmt.Errorf("store: open %s: %w", s.dir, err)
 	}
@@ -291,11 +303,10 @@ func (s *Store) openSegments() error {
 	for n, seg := range s.state.segments {
 		ends[n] = seg.end
 	}
-	log, damaged, err := segment.Open(s.o.FS, s.payloadDir(), ends)
+	damaged, err := s.log.Open(ends)
 	if err != nil {
 		return fmt.Errorf("store: open %s: %w", s.dir, translate(err))
 	}
-	s.log = log
 	for _, n := range damaged {
 		s.o.Log.Error("store: a payload segment is missing or short: the bundles in it cannot be read; restore the file from a backup or delete them", "segment", n)
 		s.state.seal(n)
@@ -318,7 +329,9 @@ func (s *Store) LastSeq() uint64 {
 }
 
 // Failing returns what the disk does not do any more, nil while all is well.
-func (s *Store) Failing() error { return errors.Join(s.usable(), s.kv.Failing()) }
+func (s *Store) Failing() error {
+	return errors.Join(cmp.Or(s.usable(), s.index.Failing()), s.kv.Failing())
+}
 
 // Stats are figures of a store.
 type Stats struct {
@@ -334,7 +347,7 @@ type Stats struct {
 	FreeBytes    uint64 // free on the disk
 	Commits      uint64 // since Open
 	Batches      uint64 // since Open; several Commits share one
-	Syncs        uint64 // since Open, of index and segments
+	Syncs        uint64 // since Open, of journal, index and segments
 }
 
 // Stats returns the figures of now.
@@ -367,9 +380,9 @@ func (s *Store) Free() (uint64, error) {
 	return free, nil
 }
 
-// Syncs returns how often the index and the segments have made the disk sync
+// Syncs returns how often the journal, the index and the segments have made the disk sync
 // since Open. It is Stats().Syncs without asking the disk.
-func (s *Store) Syncs() uint64 { return s.kv.Syncs() + s.log.Syncs() }
+func (s *Store) Syncs() uint64 { return s.index.Syncs() + s.kv.Syncs() + s.log.Syncs() }
 
 // Close ends the store. Commits under way finish first; iterations must have
 // been ended.
@@ -382,22 +395,25 @@ func (s *Store) Close() error {
 	if errors.Is(err, ErrClosed) {
 		return nil
 	}
-	err = nil // a broken store has said so before
+	if !s.ReadOnly() && s.usable() == nil { // a broken store has said so before
+		if err := s.stopJournal(); err != nil {
+			s.o.Log.Warn("store: the journal stays until the next start", "err", err)
+		}
+	}
+	return s.closeFiles()
+}
+
+func (s *Store) closeFiles() (err error) {
 	if s.blobs != nil {
-		err = errors.Join(err, s.blobs.close())
+		err = s.blobs.close()
 	}
-	if s.kv != nil {
-		err = errors.Join(err, s.kv.Close())
-	}
-	if s.log != nil {
-		err = errors.Join(err, s.log.Close())
-	}
-	return err
+	s.index.Close()
+	return errors.Join(err, s.kv.Close(), s.log.Close())
 }
 
 // Bundle returns the record of a bundle.
 func (s *Store) Bundle(id bundle.ID) (Record, error) {
-	raw, err := s.kv.Get(keyBundle(id))
+	raw, err := s.index.Get(keyBundle(id))
 	if err != nil {
 		return Record{}, fmt.Errorf("store: bundle %v: %w", id, err)
 	}

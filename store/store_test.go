@@ -45,7 +45,11 @@ type model struct {
 
 func (m *model) commit(t *rapid.T, ops ...store.Op) {
 	t.Helper()
-	got, want := m.real.Commit(context.Background(), ops...), m.mem.Commit(context.Background(), ops...)
+	commit := m.real.Commit
+	if rapid.Bool().Draw(t, "staged") {
+		commit = m.real.Stage
+	}
+	got, want := commit(context.Background(), ops...), m.mem.Commit(context.Background(), ops...)
 	for _, kind := range []error{store.ErrFull, store.ErrNotFound, nil} {
 		if (kind == nil && (got == nil) != (want == nil)) || kind != nil && errors.Is(got, kind) != errors.Is(want, kind) {
 			t.Fatalf("commit of %d ops: %v, want %v", len(ops), got, want)
@@ -166,6 +170,7 @@ func TestModel(t *testing.T) {
 				}
 				m.commit(t, ops...)
 			},
+			"journal": func(t *rapid.T) { check(t, m.real.StartJournal()) },
 			"reopen": func(t *rapid.T) {
 				if rapid.IntRange(0, 4).Draw(t, "really") > 0 {
 					return // it takes long

@@ -16,7 +16,7 @@ const maxTies = 256
 
 // Row returns the row of a message.
 func (s *Store) Row(user identity.UserID, msg [16]byte) (Row, error) {
-	raw, err := s.kv.Get(keyMessage(user, msg))
+	raw, err := s.index.Get(keyMessage(user, msg))
 	if err != nil {
 		return Row{}, fmt.Errorf("store: row: %w", err)
 	}
@@ -24,7 +24,7 @@ func (s *Store) Row(user identity.UserID, msg [16]byte) (Row, error) {
 	if err != nil {
 		return Row{}, err
 	}
-	data, err := s.kv.Get(keyRow(user, conv, order, msg))
+	data, err := s.index.Get(keyRow(user, conv, order, msg))
 	if errors.Is(err, ErrNotFound) { // moved between the two looks
 		return s.rowAgain(user, msg, raw)
 	}
@@ -36,7 +36,7 @@ func (s *Store) Row(user identity.UserID, msg [16]byte) (Row, error) {
 
 // rowAgain looks once more, unless nothing has changed: then the row is lost.
 func (s *Store) rowAgain(user identity.UserID, msg [16]byte, was []byte) (Row, error) {
-	now, err := s.kv.Get(keyMessage(user, msg))
+	now, err := s.index.Get(keyMessage(user, msg))
 	if err != nil {
 		return Row{}, fmt.Errorf("store: row: %w", err)
 	}
@@ -54,7 +54,7 @@ func (s *Store) Rows(user identity.UserID, conv [16]byte, before uint64, n int) 
 	prefix := keyRow(user, conv, 0, [16]byte{})[:1+16+16]
 	from := binary.BigEndian.AppendUint64(bytes.Clone(prefix), before)
 	var rows []Row
-	for p, err := range s.kv.Scan(kv.Range{Prefix: prefix, From: from, Reverse: true}) {
+	for p, err := range s.index.Scan(kv.Range{Prefix: prefix, From: from, Reverse: true}) {
 		if err != nil {
 			return nil, fmt.Errorf("store: rows: %w", err)
 		}
@@ -80,7 +80,7 @@ type Conv struct {
 func (s *Store) Convs(user identity.UserID) ([]Conv, error) {
 	prefix := keyConv(user, [16]byte{})[:1+16]
 	var convs []Conv
-	for p, err := range s.kv.Scan(kv.Range{Prefix: prefix}) {
+	for p, err := range s.index.Scan(kv.Range{Prefix: prefix}) {
 		if err != nil {
 			return nil, fmt.Errorf("store: conversations: %w", err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/store/internal/journal"
 	"outrider/store/internal/kv"
 	"outrider/store/internal/segment"
 )
@@ -17,7 +18,7 @@ import (
 type tx struct {
 	s       *Store
 	parent  *tx
-	read    func(key []byte) ([]byte, error) // from the index
+	index   journal.View // open while ops are applied
 	batch   kv.Batch
 	state   state
 	items   []segment.Item // payloads to append, and where
@@ -28,12 +29,12 @@ type tx struct {
 func (s *Store) newTx() *tx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &tx{s: s, read: s.kv.Get, state: s.state.clone()}
+	return &tx{s: s, state: s.state.clone()}
 }
 
 // child returns a tx that can be dropped or merged. Its state is a copy: a
 // payload segment or two, and some counters.
-func (t *tx) child() *tx { return &tx{s: t.s, parent: t, read: t.read, state: t.state.clone()} }
+func (t *tx) child() *tx { return &tx{s: t.s, parent: t, index: t.index, state: t.state.clone()} }
 
 func (t *tx) merge(c *tx) {
 	t.batch.Merge(&c.batch)
@@ -52,7 +53,7 @@ func (t *tx) get(key []byte) ([]byte, error) {
 			return v, nil
 		}
 	}
-	return t.read(key)
+	return t.index.Get(key)
 }
 
 func (t *tx) bundle(id bundle.ID) (Record, error) {
@@ -157,7 +158,7 @@ func (t *tx) lowerNewest(user identity.UserID, conv [16]byte, order uint64) erro
 // the rows they put.
 func (t *tx) findNewest(user identity.UserID, conv [16]byte) (best *uint64, err error) {
 	prefix := keyRow(user, conv, 0, [16]byte{})[:1+16+16]
-	for p, err := range t.s.kv.Scan(kv.Range{Prefix: prefix, Reverse: true, KeysOnly: true}) {
+	for p, err := range t.index.Scan(kv.Range{Prefix: prefix, Reverse: true, KeysOnly: true}) {
 		if err != nil {
 			return nil, err
 		}

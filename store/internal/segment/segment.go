@@ -50,49 +50,54 @@ type Item struct {
 // Size is the length of the item's frame.
 func (i Item) Size() uint32 { return FrameHeader + uint32(len(i.Payload)) }
 
-// A Log is a folder of segments. Append and Remove are for one caller at a
+// A Log is a folder of segments. Append, Flush and Remove are for one caller at a
 // time; Read and Frames for any number.
 type Log struct {
 	fs  vfs.FS
 	dir string
 
-	mu    sync.RWMutex
-	files map[uint32]vfs.File // nil after Close
-	syncs uint64
+	mu     sync.RWMutex
+	files  map[uint32]vfs.File // nil after Close
+	staged []Run               // not written yet
+	syncs  uint64
 }
 
-// Open opens the segments in dir, creating it if need be. ends says how far
+// New returns the segments in dir without touching the disk. Call Open before appending.
+func New(fsys vfs.FS, dir string) *Log {
+	return &Log{fs: fsys, dir: dir, files: make(map[uint32]vfs.File)}
+}
+
+// Open creates the folder if need be. ends says how far
 // each segment counts; segments it does not name are removed. The returned
 // list names segments that are missing or too short.
-func Open(fsys vfs.FS, dir string, ends map[uint32]uint32) (l *Log, damaged []uint32, err error) {
-	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, nil, fmt.Errorf("segment: open: %w", err)
+func (l *Log) Open(ends map[uint32]uint32) (damaged []uint32, err error) {
+	if err := l.fs.MkdirAll(l.dir); err != nil {
+		return nil, fmt.Errorf("segment: open: %w", err)
 	}
-	l = &Log{fs: fsys, dir: dir, files: make(map[uint32]vfs.File)}
 	found, err := l.list()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for n := range found {
 		if _, ok := ends[n]; ok {
 			continue
 		}
 		if err := l.Remove(n); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	for n, end := range ends {
 		ok := found[n]
 		if ok {
 			if ok, err = l.cut(n, end); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 		}
-		if !ok {
+		if !ok && !l.stagedUpTo(Place{n, end}) {
 			damaged = append(damaged, n)
 		}
 	}
-	return l, damaged, nil
+	return damaged, nil
 }
 
 func (l *Log) list() (map[uint32]bool, error) {
@@ -164,37 +169,33 @@ func Sizes(fsys vfs.FS, dir string) (map[uint32]uint32, error) {
 // Append writes items at their places, which must follow each other without a
 // gap within a segment, and returns when they are durable. On error nothing
 // counts, and the space may be written again.
-func (l *Log) Append(items []Item, places []Place) error {
-	for len(items) > 0 {
+func (l *Log) Append(items []Item, places []Place) error { return l.write(Runs(items, places)) }
+
+// write makes runs durable, with one sync for each segment.
+func (l *Log) write(runs []Run) error {
+	for len(runs) > 0 {
 		n := 1
-		for n < len(items) && places[n].Segment == places[0].Segment {
+		for n < len(runs) && runs[n].Segment == runs[0].Segment {
 			n++
 		}
-		if err := l.appendRun(places[0], items[:n]); err != nil {
+		if err := l.writeSegment(runs[:n]); err != nil {
 			return err
 		}
-		items, places = items[n:], places[n:]
+		runs = runs[n:]
 	}
 	return nil
 }
 
-func (l *Log) appendRun(at Place, items []Item) error {
-	size := 0
-	for _, it := range items {
-		size += int(it.Size())
-	}
-	buf := make([]byte, 0, size)
-	for _, it := range items {
-		buf = append(buf, it.ID[:]...)
-		buf = binary.BigEndian.AppendUint32(buf, uint32(len(it.Payload)))
-		buf = append(buf, it.Payload...)
-	}
+func (l *Log) writeSegment(runs []Run) error {
+	at := runs[0].Place
 	f, fresh, err := l.forWriting(at)
 	if err != nil {
 		return fmt.Errorf("segment: append to %d: %w", at.Segment, err)
 	}
-	if _, err := f.WriteAt(buf, int64(at.Offset)); err != nil {
-		return fmt.Errorf("segment: append to %d: %w", at.Segment, err)
+	for _, r := range runs {
+		if _, err := f.WriteAt(r.Frames, int64(r.Offset)); err != nil {
+			return fmt.Errorf("segment: append to %d: %w", at.Segment, err)
+		}
 	}
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("segment: sync %d: %w: %v", at.Segment, ErrUnsynced, err)
@@ -209,11 +210,16 @@ func (l *Log) appendRun(at Place, items []Item) error {
 	return nil
 }
 
-// forWriting opens the segment of at, or makes it if at is its beginning.
+// forWriting opens the segment of at, or makes it if at is its beginning or the file is lost.
 func (l *Log) forWriting(at Place) (f vfs.File, fresh bool, err error) {
 	if at.Offset > 0 {
 		f, err = l.file(at.Segment)
-		return f, false, err
+		if !errors.Is(err, fs.ErrNotExist) {
+			return f, false, err
+		}
+	}
+	if err := l.fs.MkdirAll(l.dir); err != nil { // a journal is replayed before Open
+		return nil, false, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -284,6 +290,10 @@ func (l *Log) Read(p Place, n uint32) ([]byte, error) {
 
 func (l *Log) readAt(n uint32, buf []byte, off int64) error {
 	l.mu.RLock()
+	if l.readStaged(n, buf, off) {
+		l.mu.RUnlock()
+		return nil
+	}
 	if f, ok := l.files[n]; ok {
 		defer l.mu.RUnlock()
 		_, err := f.ReadAt(buf, off)

@@ -29,7 +29,7 @@ func must(t testing.TB, err error) {
 
 func open(t *testing.T, fsys vfs.FS, ends map[uint32]uint32) *segment.Log {
 	t.Helper()
-	l, damaged, err := segment.Open(fsys, "/log", ends)
+	l, damaged, err := openLog(fsys, "/log", ends)
 	must(t, err)
 	if len(damaged) != 0 {
 		t.Fatalf("damaged: %v", damaged)
@@ -119,7 +119,7 @@ func TestOpenRepairs(t *testing.T) {
 	if d.Content("/log/00000002.seg") != nil {
 		t.Fatal("a segment nobody knows is still there")
 	}
-	_, damaged, err := segment.Open(d, "/log", map[uint32]uint32{1: a.Size() + 1, 7: 1})
+	_, damaged, err := openLog(d, "/log", map[uint32]uint32{1: a.Size() + 1, 7: 1})
 	must(t, err)
 	if len(damaged) != 2 {
 		t.Fatalf("damaged %v, want 1 and 7", damaged)
@@ -158,7 +158,7 @@ func TestPowerCutControl(t *testing.T) {
 
 // run appends and returns how many appends came back.
 func run(fsys vfs.FS) (acked int) {
-	l, _, err := segment.Open(fsys, "/log", nil)
+	l, _, err := openLog(fsys, "/log", nil)
 	if err != nil {
 		return 0
 	}
@@ -202,7 +202,7 @@ func lostAfter(d *storetest.Disk, acked int) (lost int, err error) {
 		p := placeOf(n)
 		ends[p.Segment] = p.Offset + item(n, 700).Size()
 	}
-	l, _, err := segment.Open(d, "/log", ends)
+	l, _, err := openLog(d, "/log", ends)
 	if err != nil {
 		return 0, err
 	}
@@ -262,7 +262,7 @@ func FuzzFrames(f *testing.F) {
 		must(t, err)
 		_, err = file.WriteAt(data, 0)
 		must(t, err)
-		l, damaged, err := segment.Open(d, "/log", map[uint32]uint32{1: uint32(len(data))})
+		l, damaged, err := openLog(d, "/log", map[uint32]uint32{1: uint32(len(data))})
 		must(t, err)
 		if len(damaged) != 0 {
 			t.Fatalf("damaged %v", damaged)
@@ -284,4 +284,10 @@ func FuzzFrames(f *testing.F) {
 			t.Fatalf("walked to %d of %d without an error", end, len(data))
 		}
 	})
+}
+
+func openLog(fsys vfs.FS, dir string, ends map[uint32]uint32) (*segment.Log, []uint32, error) {
+	l := segment.New(fsys, dir)
+	damaged, err := l.Open(ends)
+	return l, damaged, err
 }
