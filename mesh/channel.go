@@ -159,7 +159,7 @@ func (m *Machine) fromChannel(in Input) {
 				m.env.Count.Payload[cla.Radio].SentBytes += uint64(e.Size)
 			}
 			if in.store && e.Replicas == 1 && e.Kind == uint8(bundle.KindMessage) {
-				m.idx.Commit(func(error) {}, step.SetMeta{ID: e.ID, Meta: m.idx.Meta(m.idx.Find(e.ID))})
+				m.idx.CommitLazy(func(error) {}, step.SetMeta{ID: e.ID, Meta: m.idx.Meta(m.idx.Find(e.ID))})
 			}
 			m.env.Event(Carried{ID: e.ID, Peer: in.by, Replicas: int(e.Replicas)})
 		}

@@ -82,7 +82,7 @@ type Shell struct {
 	refusals chan struct{} // 1 deep: the store had no space for a file
 	payloads payloads
 	cache    cache
-	commits  queue[Commit]
+	commits  queue[queuedCommit]
 	judges   queue[JudgeControl]
 	blobs    queue[Output]
 	events   events
@@ -200,6 +200,10 @@ func (s *Shell) serve(ctx context.Context, m *Machine) {
 			close(q.done)
 			continue
 		}
+		if c, ok := in.(*stagedCall); ok {
+			s.carryOutStaged(c, m.Step(s.now(), c.request), alarm)
+			continue
+		}
 		s.carryOut(m.Step(s.now(), in), alarm)
 	}
 }
@@ -211,7 +215,7 @@ func (s *Shell) carryOut(outs []Output, alarm *time.Timer) {
 		case Send:
 			s.sendOn(o)
 		case Commit:
-			s.commits.put(o)
+			s.commits.put(queuedCommit{Commit: o})
 		case JudgeControl:
 			s.judges.put(o)
 		case OpenBlob, WriteProof, WriteLeaf, DropBlob:
@@ -261,6 +265,9 @@ func (s *Shell) restore() (*Machine, error) {
 	if err := s.restoreRules(m); err != nil {
 		return nil, err
 	}
+	if err := s.skipReservedArrivals(m); err != nil {
+		return nil, err
+	}
 	base, err := s.restoreAll(m)
 	if err != nil {
 		return nil, err
@@ -303,9 +310,11 @@ func (s *Shell) restoreAll(m *Machine) (latest Time, err error) {
 }
 
 // saveTime writes node time and wall time, so that a restart goes on from
-// here. A crash loses at most savePeriod of age. A wall time that cannot be
+// here. A crash loses at most savePeriod, and the store's delay, of age. A wall time that cannot be
 // relied on is written as 0.
-func (s *Shell) saveTime() { s.commits.put(Commit{Ops: []Op{s.timeOp()}}) }
+func (s *Shell) saveTime() {
+	s.commits.put(queuedCommit{Commit: Commit{Ops: []Op{s.timeOp()}, Lazy: true}})
+}
 
 func (s *Shell) timeOp() PutValue {
 	now := time.Now
@@ -410,26 +419,36 @@ func (s *Shell) Linked() (peers []identity.NodeID) {
 func (s *Shell) Events() *Subscription { return s.events.subscribe() }
 
 // Submit stores a bundle made on this node and sends it on its way. When it
-// returns nil the bundle is on disk. ErrFull means that nothing was stored.
+// returns nil the bundle is on disk, except that a store may keep a routine live position
+// in memory for a minute. ErrFull means that nothing was stored.
 func (s *Shell) Submit(ctx context.Context, b bundle.Bundle, o SubmitOptions) error {
+	input, err := s.submission(ctx, b, o)
+	if err != nil {
+		return err
+	}
+	return s.call(ctx, input)
+}
+
+// submission prepares the input that submits a bundle.
+func (s *Shell) submission(ctx context.Context, b bundle.Bundle, o SubmitOptions) (func(req uint64) Input, error) {
 	if len(b.Payload) > bundle.MaxPayload || len(b.Header.Raw()) == 0 {
-		return fmt.Errorf("mesh: submit: payload of %d bytes, header of %d: out of bounds", len(b.Payload), len(b.Header.Raw()))
+		return nil, fmt.Errorf("mesh: submit: payload of %d bytes, header of %d: out of bounds", len(b.Payload), len(b.Header.Raw()))
 	}
 	if err := s.events.wait(ctx, s.done); err != nil {
-		return err
+		return nil, err
 	}
 	hash := sha256.Sum256(b.Payload)
 	token, err := s.payloads.add(ctx, bytes.Clone(b.Payload)) // kept longer than the call
 	if err != nil {
-		return err
+		return nil, err
 	}
 	dialled := s.want(o.Near)
-	return s.call(ctx, func(req uint64) Input {
+	return func(req uint64) Input {
 		return Submitted{
 			Req: req, ID: bundle.HashOf(b.Header.Raw(), hash).ID(), Hop: b.Hop, Header: b.Header,
 			PayloadHash: hash, Size: len(b.Payload), Blob: frame.Descriptor(b.Header, b.Payload), Token: token, Options: o, Dialled: dialled,
 		}
-	})
+	}, nil
 }
 
 // want asks for links to all of some nodes, as long as they are to be had.
@@ -508,20 +527,30 @@ func (s *Shell) Load(ctx context.Context, id bundle.ID) (bundle.Bundle, error) {
 
 // call posts an input that the machine answers with a Reply.
 func (s *Shell) call(ctx context.Context, input func(req uint64) Input) error {
-	answer := make(chan error, 1)
-	s.mu.Lock()
-	s.nextReq++
-	req := s.nextReq
-	s.replies[req] = answer
-	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		delete(s.replies, req)
-		s.mu.Unlock()
-	}()
+	req, answer := s.expectReply()
+	defer s.forgetReply(req)
 	if !s.post(input(req)) {
 		return ErrClosed
 	}
+	return s.awaitReply(ctx, answer)
+}
+
+func (s *Shell) expectReply() (req uint64, answer chan error) {
+	answer = make(chan error, 1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nextReq++
+	s.replies[s.nextReq] = answer
+	return s.nextReq, answer
+}
+
+func (s *Shell) forgetReply(req uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.replies, req)
+}
+
+func (s *Shell) awaitReply(ctx context.Context, answer <-chan error) error {
 	select {
 	case err := <-answer:
 		return err

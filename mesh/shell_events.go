@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"outrider/mesh/bundle"
 )
 
 // events passes on what happens to all subscribers.
@@ -16,10 +18,12 @@ type events struct {
 
 // A Subscription receives events in order. See Shell.Events.
 type Subscription struct {
-	hub    *events
-	queue  []Event       // guarded by hub.mu
-	wake   chan struct{} // holds one token while there may be something
-	closed bool
+	hub         *events
+	queue       []Event // guarded by hub.mu
+	urgent      []Event // likewise; used after UrgentFirst
+	urgentFirst bool
+	wake        chan struct{} // holds one token while there may be something
+	closed      bool
 }
 
 func (e *events) subscribe() *Subscription {
@@ -34,12 +38,49 @@ func (e *events) emit(ev Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, s := range e.subs {
-		s.queue = append(s.queue, ev)
-		if len(s.queue) > eventBacklog && e.room == nil {
+		s.add(ev)
+		if s.backlog() > eventBacklog && e.room == nil {
 			e.room = make(chan struct{})
 		}
 		s.rouse()
 	}
+}
+
+// UrgentFirst lets arrivals of IMMEDIATE and FLASH bundles overtake all other events. They
+// keep their order among themselves, so no message overtakes a revocation.
+func (s *Subscription) UrgentFirst() {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	s.urgentFirst = true
+	waiting := s.queue
+	s.queue = nil
+	for _, ev := range waiting {
+		s.add(ev)
+	}
+}
+
+func (s *Subscription) add(ev Event) {
+	if a, ok := ev.(Arrived); ok && s.urgentFirst && a.Precedence >= bundle.Immediate {
+		s.urgent = append(s.urgent, ev)
+		return
+	}
+	s.queue = append(s.queue, ev)
+}
+
+func (s *Subscription) backlog() int { return len(s.urgent) + len(s.queue) }
+
+func (s *Subscription) take() Event {
+	q := &s.queue
+	if len(s.urgent) > 0 {
+		q = &s.urgent
+	}
+	ev := (*q)[0]
+	(*q)[0] = nil
+	*q = (*q)[1:]
+	if len(*q) == 0 {
+		*q = nil
+	}
+	return ev
 }
 
 func (s *Subscription) rouse() {
@@ -69,7 +110,7 @@ func (e *events) wait(ctx context.Context, done <-chan struct{}) error {
 
 // relieve ends the waiting when no backlog is long any more.
 func (e *events) relieve() {
-	if e.room == nil || slices.ContainsFunc(e.subs, func(s *Subscription) bool { return len(s.queue) > eventBacklog/2 }) {
+	if e.room == nil || slices.ContainsFunc(e.subs, func(s *Subscription) bool { return s.backlog() > eventBacklog/2 }) {
 		return
 	}
 	close(e.room)
@@ -95,12 +136,8 @@ func (e *events) close() {
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for {
 		s.hub.mu.Lock()
-		if len(s.queue) > 0 {
-			ev := s.queue[0]
-			s.queue[0] = nil
-			if s.queue = s.queue[1:]; len(s.queue) == 0 {
-				s.queue = nil
-			}
+		if s.backlog() > 0 {
+			ev := s.take()
 			s.hub.relieve()
 			s.hub.mu.Unlock()
 			return ev, nil
@@ -123,7 +160,7 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 func (s *Subscription) Close() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	s.closed, s.queue = true, nil
+	s.closed, s.queue, s.urgent = true, nil, nil
 	s.hub.subs = slices.DeleteFunc(s.hub.subs, func(o *Subscription) bool { return o == s })
 	s.hub.relieve()
 	s.rouse()

@@ -27,7 +27,7 @@ func (s *Shell) commitFar(far FarStore) {
 					s.log.Error("store refused a transaction", "err", err)
 				}
 				s.written(c.Ops, err)
-				s.post(Committed{[]CommitResult{{Commit: c.Commit, Err: err}}})
+				s.post(Committed{[]CommitResult{{Commit: c.Commit.Commit, Err: err}}})
 			}
 			outstanding.Add(1)
 			if err := s.fill(c.Ops); err != nil {

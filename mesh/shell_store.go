@@ -20,6 +20,10 @@ func (s *Shell) commitLoop() {
 		s.commitFar(far)
 		return
 	}
+	if store, ok := s.cfg.Store.(stagingStore); ok {
+		s.commitStaged(store)
+		return
+	}
 	var want int
 	var took time.Duration
 	for {
@@ -33,7 +37,7 @@ func (s *Shell) commitLoop() {
 		begin := time.Now()
 		for rest := list; len(rest) > 0; {
 			n := s.batch(rest)
-			results := s.write(rest[:n])
+			results := s.write(rest[:n], s.cfg.Store.CommitEach)
 			rest = rest[n:]
 			want = len(list) + s.commits.len() // before anybody is told and comes back
 			s.post(Committed{results})
@@ -43,7 +47,7 @@ func (s *Shell) commitLoop() {
 }
 
 // batch returns how many transactions go together.
-func (s *Shell) batch(list []Commit) int {
+func (s *Shell) batch(list []queuedCommit) int {
 	bytes := 0
 	for i, c := range list {
 		for _, op := range c.Ops {
@@ -59,16 +63,16 @@ func (s *Shell) batch(list []Commit) int {
 }
 
 // write commits transactions together; those that fail do so alone.
-func (s *Shell) write(list []Commit) []CommitResult {
+func (s *Shell) write(list []queuedCommit, commitEach func(context.Context, [][]Op) []error) []CommitResult {
 	results := make([]CommitResult, len(list))
 	txns := make([][]Op, len(list)) // empty for what is not even tried
 	for i := range list {
-		results[i].Commit = list[i].Commit
+		results[i].Commit = list[i].Commit.Commit
 		if results[i].Err = s.fill(list[i].Ops); results[i].Err == nil {
 			txns[i] = list[i].Ops
 		}
 	}
-	errs := s.cfg.Store.CommitEach(context.Background(), txns) // what was decided is written even while the node stops
+	errs := commitEach(context.Background(), txns) // what was decided is written even while the node stops
 	for i, err := range errs {
 		if results[i].Err == nil {
 			results[i].Err = err

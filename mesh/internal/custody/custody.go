@@ -132,6 +132,6 @@ func (cu *Custodian) forgetPending(slot uint32) {
 // them; one that fails is repeated after the next start.
 func (cu *Custodian) commitDeletions(ops []step.Op) {
 	for some := range slices.Chunk(ops, step.MaxCommitOps) {
-		cu.idx.Commit(func(error) {}, some...)
+		cu.idx.CommitLazy(func(error) {}, some...)
 	}
 }

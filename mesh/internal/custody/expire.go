@@ -84,6 +84,6 @@ func (cu *Custodian) expireOne(slot uint32) (ops []step.Op) {
 // lowerAge adopts and stores a smaller age that a neighbour states.
 func (cu *Custodian) lowerAge(slot uint32, hop bundle.Hop) {
 	if e := cu.idx.Entry(slot); e.LowerAge(cu.env.Now, hop.Age) {
-		cu.idx.Commit(func(error) {}, step.SetMeta{ID: e.ID, Meta: cu.meta(slot)})
+		cu.idx.CommitLazy(func(error) {}, step.SetMeta{ID: e.ID, Meta: cu.meta(slot)})
 	}
 }

@@ -78,7 +78,10 @@ func (cu *Custodian) deliver(slot uint32) {
 		return
 	}
 	cu.env.Count.Delivered++
-	arrived := step.Arrived{ID: e.ID, Tag: e.Tag, Kind: bundle.Kind(e.Kind)}
+	arrived := step.Arrived{ID: e.ID, Tag: e.Tag, Kind: bundle.Kind(e.Kind), Precedence: e.Served()}
+	if e.Is(index.FlagUrgent) {
+		arrived.Precedence = bundle.Flash
+	}
 	if e.Is(index.FlagDirect) && !e.Is(index.FlagOwn) {
 		arrived.From = cu.links.Peer(e.Ingress).ID
 	}

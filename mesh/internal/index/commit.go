@@ -11,12 +11,46 @@ const maxPending = 8 << 20 // payload bytes being written at which neighbours ge
 
 // Commit emits a store transaction. done is called with its result in a later step.
 func (x *Index) Commit(done func(error), ops ...step.Op) {
+	x.commit(done, onlyTransient(ops), ops)
+}
+
+// CommitLazy is Commit for a transaction that a power cut may undo.
+func (x *Index) CommitLazy(done func(error), ops ...step.Op) { x.commit(done, true, ops) }
+
+func (x *Index) commit(done func(error), lazy bool, ops []step.Op) {
 	if loses(ops) {
 		x.links.ExpediteAcks()
 	}
 	x.commitN++
 	x.commits[x.commitN] = done
-	x.env.Emit(step.Commit{Commit: x.commitN, Ops: ops})
+	x.env.Emit(step.Commit{Commit: x.commitN, Ops: ops, Lazy: lazy})
+}
+
+// onlyTransient reports whether a transaction stores or purges a transient bundle, and otherwise
+// only deletes bundles.
+func onlyTransient(ops []step.Op) (found bool) {
+	for _, op := range ops {
+		switch op := op.(type) {
+		case step.DeleteBundle:
+			continue
+		case step.PutBundle:
+			found = transient(op.Record.Header)
+		case step.PutTombstone:
+			found = transient(op.Tombstone.Record.Header)
+		default:
+			found = false
+		}
+		if !found {
+			return false
+		}
+	}
+	return found
+}
+
+// transient reports whether a bundle is a live position that the next one makes up for: it is
+// neither urgent nor archived.
+func transient(h bundle.Header) bool {
+	return h.Kind == bundle.KindMessage && h.Flags&(bundle.FlagLive|bundle.FlagArchive) == bundle.FlagLive && h.Precedence < bundle.Immediate
 }
 
 // Committed passes the result of a transaction to its callback.

@@ -20,6 +20,8 @@ type (
 		Tag  identity.Tag
 		Kind bundle.Kind
 		From identity.NodeID // the author's, if it came straight from there; else zero
+		// Precedence is the one that it is served with, and FLASH for a revocation or configuration.
+		Precedence bundle.Precedence
 	}
 	// Carried: a neighbour has accepted custody of a bundle of ours.
 	Carried struct {

@@ -30,6 +30,8 @@ type (
 	Commit struct {
 		Commit uint64
 		Ops    []Op
+		// Lazy allows an answer before the transaction is durable, because its loss does no harm.
+		Lazy bool
 	}
 	// JudgeControl asks for the verdict on a control object; Judged answers.
 	JudgeControl struct{ Token Token }
