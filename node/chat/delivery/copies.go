@@ -44,10 +44,13 @@ func (c *copies) Open() error {
 	// A keyring that was rolled back has lost messages that it had acknowledged, and their keys
 	// are gone. That needs the same recovery as a restore.
 	if c.epochs.Ring.RolledBack() {
-		return c.startOver(c.Cfg.Clock.Now(), 0)
+		return c.AfterRollback()
 	}
 	return nil
 }
+
+// AfterRollback starts over because the vault may have lost its latest commits.
+func (c *copies) AfterRollback() error { return c.startOver(c.Cfg.Clock.Now(), 0) }
 
 // startOver resets the keyring after a restore at the given time, so that no message key is
 // used twice. The folder argument is Config.Restored in Unix milliseconds, or 0 if the restore

@@ -279,9 +279,9 @@ func (fs *Files) acknowledge(ctx context.Context, r *history.Record, id bundle.I
 		return err
 	}
 	if rec := bundle.NewPurgeRecord(b, purgeKeyOf(r, f)); r.Sole && rec.Valid() {
-		return fs.Cfg.Agent.Purge(ctx, rec)
+		return fs.hist.Writer.Purge(ctx, rec)
 	}
-	return fs.watched.Finished(ctx, fs.User, []chat.Arrived{{ID: id, Tag: b.Header.Tag, Kind: bundle.KindBlob}}, fs.epochs.HostedReaders)
+	return fs.epochs.Finished(ctx, []chat.Arrived{{ID: id, Tag: b.Header.Tag, Kind: bundle.KindBlob}})
 }
 
 type leafReader struct {
@@ -373,7 +373,6 @@ type Files struct {
 	history.Owner
 	jobs       *Jobs
 	pins       *Pins
-	watched    *epochs.Watched
 	hist       *history.History
 	epochs     *epochs.Epochs
 	changes    *changes.Changes

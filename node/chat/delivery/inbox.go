@@ -1,10 +1,11 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
-	"sync"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
@@ -178,19 +179,13 @@ func (ib *inbox) RetryPending(ctx context.Context) {
 }
 
 func (ib *inbox) retry(ctx context.Context) {
-	var batch []chat.Arrived
-	for _, ev := range ib.pending {
-		batch = append(batch, ev)
-		if len(batch) == MaxBatch {
-			ib.openBatch(ctx, batch)
-			batch = nil
-		}
+	urgentFirst := func(a, b chat.Arrived) int { return cmp.Compare(b.Precedence, a.Precedence) }
+	for batch := range slices.Chunk(slices.SortedFunc(maps.Values(ib.pending), urgentFirst), MaxBatch) {
 		if ib.hist.Closed() {
 			return
 		}
-	}
-	if len(batch) > 0 {
-		ib.openBatch(ctx, batch)
+		// An earlier batch may have caused a retry of its own.
+		ib.openBatch(ctx, slices.DeleteFunc(batch, func(ev chat.Arrived) bool { return ib.pending[ev.ID] != ev }))
 	}
 }
 
@@ -406,6 +401,7 @@ func (ib *inbox) owePurge(o *Opening, ev chat.Arrived, b bundle.Bundle, key bund
 
 // Settle commits a batch, notifies the user's clients, and then acknowledges the bundles to the mesh.
 func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
+	defer ib.hist.Writer.Lazily(ib.onlyPositions(o))()
 	if err := ib.incoming.place(o); err != nil {
 		clear(ib.hist.Fresh)
 		return err
@@ -433,21 +429,30 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 		}
 		do(ctx)
 	}
-	ib.acknowledge(ctx, o)
+	ib.hist.Writer.AfterErasure(func() { // a recall is confirmed only when its message is unrecoverable
+		if !ib.hist.Closed() {
+			ib.acknowledge(ctx, o)
+		}
+	})
 	return nil
+}
+
+// onlyPositions reports whether all messages of a batch are transient live positions.
+func (ib *inbox) onlyPositions(o *Opening) bool {
+	isMail := func(m *envelope.Opened) bool { return !envelope.IsLive(m.Index) || ib.epochs.IsArchive(m.Epoch) }
+	mustStay := func(r *history.Record) bool { return !r.Transient() }
+	return len(o.msgs) > 0 && !o.epochs && o.joints == 0 && !slices.ContainsFunc(o.msgs, isMail) && !slices.ContainsFunc(o.visible, mustStay)
 }
 
 // acknowledge releases the batch's purges and tells the mesh agent which bundles are consumed.
 // A step that fails is repeated when the agent delivers the bundle again.
 func (ib *inbox) acknowledge(ctx context.Context, o *Opening) {
 	t := ib.hist.Begin()
-	errs := make([]error, len(o.purges))
-	// The purges run concurrently, so that they share one disk sync.
-	var all sync.WaitGroup
+	records := make([]bundle.PurgeRecord, len(o.purges))
 	for i, p := range o.purges {
-		all.Go(func() { errs[i] = ib.Cfg.Agent.Purge(ctx, p.rec) })
+		records[i] = p.rec
 	}
-	all.Wait()
+	errs := ib.hist.Writer.PurgeEach(ctx, records)
 	for i, p := range o.purges {
 		if err := errs[i]; err != nil {
 			ib.Cfg.Log.Warn("chat: acknowledge", "bundle", p.ev.ID, "err", err)
@@ -456,7 +461,7 @@ func (ib *inbox) acknowledge(ctx context.Context, o *Opening) {
 		}
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: ib.hist.PurgeKey(p.ev.ID)})
 	}
-	if err := ib.watched.Finished(ctx, ib.User, o.done, ib.epochs.HostedReaders); err != nil {
+	if err := ib.epochs.Finished(ctx, o.done); err != nil {
 		ib.Cfg.Log.Warn("chat: mark as consumed", "err", err)
 	}
 	if ib.hist.Closed() {

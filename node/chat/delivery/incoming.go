@@ -235,7 +235,7 @@ func (ic *incoming) replaceLive(o *Opening, r *history.Record) (newer bool, err 
 		r.Read = r.Read || old.Read && r.Updates(old)
 		r.ContinueShare(old)
 		r.Follow(old, r.SentMS-r.Ahead, ic.Elapsed())
-		ic.lifetimes.erase(o.T, old)
+		ic.lifetimes.replacePosition(o.T, old, r)
 	}
 	ic.hist.KeepWay(o.T, r)
 	o.T.Add(ic.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))

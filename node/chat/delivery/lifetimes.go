@@ -118,6 +118,14 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	lt.hist.Shred(t, r.Msg)
 }
 
+// replacePosition is erase for a live position that next replaces.
+func (lt *Lifetimes) replacePosition(t *history.Tx, old, next *history.Record) {
+	lt.erase(t, old)
+	if next.Transient() {
+		t.Supersede(old.Msg)
+	}
+}
+
 // eraseContent destroys the content of a row and keeps the row as a placeholder, so that a late
 // copy of the message is still recognised. The placeholder is durable before the key is
 // destroyed. A crash between the two is repaired at the next unlock.

@@ -91,6 +91,7 @@ type outbox struct {
 // state, and fresh is false.
 func (ob *outbox) Send(ctx context.Context, a Address, act Act, fill func(r *history.Record, t *history.Tx) error) (r *history.Record, fresh bool, err error) {
 	if r, err := ob.findRepeat(act); err != nil || r != nil {
+		ob.hist.Writer.Require() // the first request may have failed to sync
 		return r, false, err
 	}
 	if err := ob.CheckAddress(&a); err != nil {
@@ -106,6 +107,7 @@ func (ob *outbox) Send(ctx context.Context, a Address, act Act, fill func(r *his
 	if why := ob.rules.refusal(r); why != nil {
 		return nil, false, why
 	}
+	defer ob.hist.Writer.Lazily(r.Transient())()
 	if err := ob.putOutgoing(ctx, t, r); err != nil {
 		return nil, false, err
 	}
@@ -199,7 +201,11 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		// mesh, the agent makes no purge record.
 		if old := r.Replaces; old != nil {
 			r.Replaces = nil
-			ob.PurgeOwn(ctx, *old)
+			ob.hist.Writer.Then(func() {
+				if !ob.hist.Closed() {
+					ob.PurgeOwn(ctx, *old)
+				}
+			})
 		}
 	}()
 	if !r.Unsent() || r.State == chat.StateFailed && (r.Fail == history.FailRevoked || r.Fail == history.FailSelfRevoked) {
@@ -477,7 +483,7 @@ func (ob *outbox) blobBundle(r *history.Record, msgHeader bundle.Header) (epochs
 func (ob *outbox) PurgeOwn(ctx context.Context, b history.SealedRecord) {
 	rec, err := ob.epochs.PurgeRecord(b)
 	if err == nil {
-		err = ob.Cfg.Agent.Purge(ctx, rec)
+		err = ob.hist.Writer.Purge(ctx, rec)
 	}
 	if err != nil && !errors.Is(err, chat.ErrNotFound) {
 		ob.Cfg.Log.Warn("chat: purge", "bundle", b.ID, "err", err) // the bundle will expire anyway
@@ -499,10 +505,12 @@ func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Recor
 		t.Err = errors.Join(t.Err, err)
 		return
 	}
-	if old != nil {
+	if old == nil {
+		ob.hist.Writer.Require() // a share that forgot its first position would not announce its end
+	} else {
 		r.ContinueShare(old)
 		r.Follow(old, ob.NowMS(), ob.Elapsed())
-		ob.lifetimes.erase(t, old)
+		ob.lifetimes.replacePosition(t, old, r)
 		switch {
 		case !old.Taken() || old.Settled():
 		case ob.epochs.InSeries(old.Sealed.ID):

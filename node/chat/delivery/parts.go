@@ -156,7 +156,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks, items: u.Items, View: d.View, Row: d.Row}
 	u.Undelivered = &undelivered{Owner: own, hist: u.Hist, Ids: map[chat.MessageID]bool{}}
 	u.Files = &Files{
-		Owner: own, jobs: d.Jobs, pins: d.Pins, watched: u.Epochs.Watched, hist: u.Hist, epochs: u.Epochs,
+		Owner: own, jobs: d.Jobs, pins: d.Pins, hist: u.Hist, epochs: u.Epochs,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
 		blobs: map[blob.Root][]bundle.ID{}, checking: map[chat.MessageID]blob.Root{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
 		reviews: reviews{},

@@ -71,7 +71,7 @@ func (ob *outbox) tellRecall(ctx context.Context, r *history.Record) error {
 		if err != nil {
 			return err
 		}
-		if err := ob.Cfg.Agent.Purge(ctx, rec); err != nil && !errors.Is(err, chat.ErrNotFound) {
+		if err := ob.hist.Writer.Purge(ctx, rec); err != nil && !errors.Is(err, chat.ErrNotFound) {
 			return fmt.Errorf("chat: recall: %w", err)
 		}
 		if !b.Epoch.IsZero() && len(refs) < content.MaxRecalls {

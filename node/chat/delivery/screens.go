@@ -21,7 +21,7 @@ type screens struct {
 // Tell sends an update, with the current summary of its conversation.
 func (sc *screens) Tell(u chat.Update) {
 	u.Row = sc.Row(u)
-	sc.Cfg.Notify(sc.User, u)
+	sc.hist.Writer.Announce(func() { sc.Cfg.Notify(sc.User, u) })
 }
 
 // show notifies the clients about the stored message r. If r is an edit or reaction, the update

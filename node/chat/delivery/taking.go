@@ -187,7 +187,9 @@ func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error
 		return errLate
 	}
 	if ib.Cfg.Calls != nil {
-		o.T.Finally(func(context.Context) { ib.Cfg.Calls(ib.User, m.User, c) })
+		o.T.Finally(func(context.Context) {
+			ib.hist.Writer.Announce(func() { ib.Cfg.Calls(ib.User, m.User, c) })
+		})
 	}
 	return nil
 }

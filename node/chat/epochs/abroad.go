@@ -150,5 +150,5 @@ func (ep *Epochs) HandWithFile(ctx context.Context, e envelope.EpochID, b bundle
 			}
 		}
 	}
-	return ep.Cfg.Agent.Submit(ctx, b, readers)
+	return ep.hist.Writer.Submit(ctx, b, readers)
 }

@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/commit"
 )
 
 // If a bundle is for several users of one node, the mesh agent redelivers it to all of them
@@ -27,7 +28,22 @@ const bucketDone = "chat-done"
 // bundles with a given tag (address) are for. The watched tags do not show that, because a user
 // who has not received the epoch's key yet does not watch its tags.
 func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat.Arrived, usersOfTag func(identity.Tag) []identity.UserID) error {
-	var ids []bundle.ID
+	ids := w.finish(user, evs, usersOfTag, true)
+	if len(ids) == 0 {
+		return nil
+	}
+	return w.cfg.Agent.Consumed(ctx, ids)
+}
+
+// Finished is Watched.Finished for this user, as part of the session's writes.
+func (ep *Epochs) Finished(ctx context.Context, evs []chat.Arrived) error {
+	ids := ep.Watched.finish(ep.User, evs, ep.HostedReaders, ep.hist.Writer.Required())
+	return ep.hist.Writer.Consumed(ctx, ids)
+}
+
+// finish returns those of the bundles that no other user here still needs. With durably, the next
+// Flush syncs its note about the others.
+func (w *Watched) finish(user identity.UserID, evs []chat.Arrived, usersOfTag func(identity.Tag) []identity.UserID, durably bool) (ids []bundle.ID) {
 	readers := map[identity.Tag][]identity.UserID{}
 	for _, ev := range evs {
 		if _, known := readers[ev.Tag]; !known {
@@ -37,10 +53,10 @@ func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat
 			ids = append(ids, ev.ID)
 		}
 	}
-	if len(ids) == 0 {
-		return nil
+	if durably && len(ids) < len(evs) {
+		w.syncDone.Store(true)
 	}
-	return w.cfg.Agent.Consumed(ctx, ids)
+	return ids
 }
 
 // markDone records that user has processed a bundle, and reports whether all readers have.
@@ -108,6 +124,10 @@ func (w *Watched) Had(user identity.UserID, id bundle.ID) bool {
 // all their readers have processed them by then. Once a minute, Flush also starts a new set of
 // recently consumed bundles in w.consumed, and drops the older of the two sets.
 func (w *Watched) Flush(ctx context.Context) error {
+	write := commit.Lazy(w.cfg.Store)
+	if w.syncDone.Swap(false) {
+		write = w.cfg.Store.Commit
+	}
 	w.mu.Lock()
 	pending := maps.Clone(w.doneBy)
 	if now := w.cfg.Clock.Elapsed(); now-w.rotatedAt >= time.Minute {
@@ -127,7 +147,7 @@ func (w *Watched) Flush(ctx context.Context) error {
 		}
 	}
 	for part := range history.Commits(ops) {
-		if failed := w.cfg.Store.Commit(ctx, part...); failed != nil {
+		if failed := write(ctx, part...); failed != nil {
 			return errors.Join(err, failed)
 		}
 	}

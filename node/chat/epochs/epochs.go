@@ -516,6 +516,7 @@ func (ep *Epochs) PublishPrekeys(ctx context.Context) {
 		ep.Ring.Known(d.Ends, d.LastResort())
 	}
 	prekeys, err := ep.Ring.Publications()
+	ep.hist.Writer.Checkpoint() // others encrypt to these keys, so damage to the store must not lose them
 	if err == nil {
 		err = ep.Cfg.Roster.PublishPrekeys(ctx, ep.Device, prekeys)
 	}

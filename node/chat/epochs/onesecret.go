@@ -74,7 +74,7 @@ func (x *OneSecret) Submit(ctx context.Context, w envelope.Wrap) error {
 	if err != nil {
 		return err
 	}
-	return x.Cfg.Agent.Submit(ctx, b, nil)
+	return x.epochs.hist.Writer.Submit(ctx, b, nil)
 }
 
 // Keep stores the proof that a device sent this device a different secret than it sent the

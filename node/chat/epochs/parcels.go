@@ -61,7 +61,7 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 			err = ep.keepForArchive(ctx, e, b, nil)
 		}
 		if err == nil {
-			err = ep.Cfg.Agent.Submit(ctx, b, p.To)
+			err = ep.hist.Writer.Submit(ctx, b, p.To)
 		}
 		if err != nil {
 			return fmt.Errorf("chat: hand over: %w", err)

@@ -104,7 +104,7 @@ func (ep *Epochs) WithdrawCopies(ctx context.Context, ev chat.Purged) {
 	delete(ep.sent, ev.ID)
 	for _, id := range w.copies {
 		if b, err := ep.Cfg.Agent.Load(ctx, id); err == nil {
-			_ = ep.Cfg.Agent.Purge(ctx, bundle.NewPurgeRecord(b, ev.Key)) // else its lifetime ends it
+			_ = ep.hist.Writer.Purge(ctx, bundle.NewPurgeRecord(b, ev.Key)) // else its lifetime ends it
 		}
 	}
 }

@@ -128,6 +128,11 @@ func (ep *Epochs) PurgeRecord(b history.SealedRecord) (bundle.PurgeRecord, error
 	return bundle.PurgeRecord{Hop: bundle.Hop{Count: ep.hist.FirstHops(h.Tag)}.Older(time.Duration(age) * time.Second), Header: h, PayloadHash: b.Sum, Key: b.Key}, nil
 }
 
+// Purge releases a purge record, as part of the session's writes.
+func (ep *Epochs) Purge(ctx context.Context, r bundle.PurgeRecord) error {
+	return ep.hist.Writer.Purge(ctx, r)
+}
+
 // SendControl encrypts and submits a message that users do not see. It is not stored, so the
 // caller must keep whatever it needs to send it again.
 func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind envelope.Type, body []byte, p bundle.Precedence, life time.Duration) (SealedBundle, error) {

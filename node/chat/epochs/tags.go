@@ -47,7 +47,7 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 		ops = append(ops, chat.DeleteKV{Bucket: BucketWatch, Key: WatchKey(ep.User, t)})
 	}
 	for part := range history.Commits(ops) {
-		if err := ep.Cfg.Store.Commit(ctx, part...); err != nil {
+		if err := ep.hist.Writer.Commit(ctx, part...); err != nil {
 			return fmt.Errorf("write watched tags: %w", err)
 		}
 	}

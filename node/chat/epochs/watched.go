@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -41,6 +42,8 @@ type Watched struct {
 	// one. Events about them may still be queued.
 	consumed  [2]map[bundle.ID]bool
 	rotatedAt time.Duration // when consumed was last rotated
+
+	syncDone atomic.Bool // the next Flush must be durable
 }
 
 // NewWatched returns an empty Watched. Load fills it.

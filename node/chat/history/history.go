@@ -16,6 +16,7 @@ import (
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/commit"
 )
 
 // Parts holds the storage components of one unlocked user.
@@ -36,7 +37,7 @@ func Build(own Owner, vault chat.Vault, naps *Naps, watcher func(*Stamps) Watche
 // New returns a user's storage components. The caller must set Hist.Watch.
 func New(own Owner, vault chat.Vault, naps *Naps) Parts {
 	var u Parts
-	u.Hist = &History{Owner: own, Fresh: make(map[chat.MessageID][32]byte), Vault: vault, Naps: naps, Drop: func() {}}
+	u.Hist = &History{Owner: own, Fresh: make(map[chat.MessageID][32]byte), Vault: vault, Naps: naps, Drop: func() {}, Writer: commit.NewWriter(own.Cfg)}
 	u.Recs = &Records{Owner: own, hist: u.Hist}
 	u.Stamps = &Stamps{Owner: own, hist: u.Hist, recs: u.Recs, naps: naps}
 	return u
@@ -62,6 +63,10 @@ func (o Owner) NowMS() int64 { return o.Cfg.Clock.Now().UnixMilli() }
 type History struct {
 	Owner
 	Naps *Naps // periods for which the node was switched off
+
+	// Writer carries all writes of the session. Where chat calls a write durable, it is so before
+	// anybody outside the session learns of it.
+	Writer *commit.Writer
 
 	Vault      chat.Vault
 	Master     [32]byte // encrypts values, and rows without content

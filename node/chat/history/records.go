@@ -51,7 +51,7 @@ func (r *Records) PutRecord(name string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := r.Cfg.Store.Commit(context.Background(), op); err != nil {
+	if err := r.hist.Writer.Commit(context.Background(), op); err != nil {
 		return fmt.Errorf("chat: write record: %w", err)
 	}
 	r.Note(name, value)

@@ -67,8 +67,7 @@ func stepAt(l content.Location) Step {
 func (r *Record) Follow(old *Record, sentMS, elapsed int64) {
 	now, err1 := content.ParseLocation(r.Loc)
 	was, err2 := content.ParseLocation(old.Loc)
-	ended := now.Valid > 0 && int64(now.Time)+int64(now.Valid)*1000 <= sentMS+1000
-	if err1 != nil || err2 != nil || ended || now.Time < was.Time || old.Barred && !r.Barred {
+	if err1 != nil || err2 != nil || endsShare(now, sentMS) || now.Time < was.Time || old.Barred && !r.Barred {
 		return
 	}
 	later := int64(now.Time/1000) - int64(was.Time/1000)
@@ -82,6 +81,20 @@ func (r *Record) Follow(old *Record, sentMS, elapsed int64) {
 		}
 	}
 	r.Trail = trailOf(thin(steps)[1:])
+}
+
+func endsShare(l content.Location, sentMS int64) bool {
+	return l.Valid > 0 && int64(l.Time)+int64(l.Valid)*1000 <= sentMS+1000
+}
+
+// Transient reports whether r is a live position that a power cut may lose, because another
+// will follow. That excludes urgent positions, an archive's copies and the end of a share.
+func (r *Record) Transient() bool {
+	if !r.Live() || r.Urgent() || r.Arch != nil {
+		return false
+	}
+	l, err := content.ParseLocation(r.Loc)
+	return err == nil && !endsShare(l, r.SentMS-r.Ahead)
 }
 
 // thin drops the least informative steps, never the first or last. It always drops the second

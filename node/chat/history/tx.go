@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
@@ -23,6 +24,8 @@ type Tx struct {
 	places map[string]*Record                  // new rows by PlaceKey
 	shreds []chat.MessageID                    // row keys to destroy once the rows are durable
 	Err    error                               // errors while building the Tx; if set, nothing is committed
+
+	superseded []chat.MessageID // those of shreds that need not be erased at once
 }
 
 // Begin returns an empty transaction. One that is never committed needs no cleanup.
@@ -122,7 +125,7 @@ func (h *History) CommitRows(ctx context.Context, t *Tx) error {
 		return t.Err
 	}
 	for part := range Commits(t.Ops) {
-		if err := h.Cfg.Store.Commit(ctx, part...); err != nil {
+		if err := h.Writer.Commit(ctx, part...); err != nil {
 			return fmt.Errorf("chat: commit: %w", err)
 		}
 	}
@@ -130,7 +133,7 @@ func (h *History) CommitRows(ctx context.Context, t *Tx) error {
 		h.Convs[id] = c
 	}
 	for _, id := range t.shreds {
-		if err := h.Vault.Shred(id); err != nil {
+		if err := h.shredRowKey(t, id); err != nil {
 			return h.Broken(fmt.Errorf("chat: erase: %w", err))
 		}
 		h.vaultDirty = true
@@ -140,6 +143,17 @@ func (h *History) CommitRows(ctx context.Context, t *Tx) error {
 	}
 	return nil
 }
+
+func (h *History) shredRowKey(t *Tx, id chat.MessageID) error {
+	if slices.Contains(t.superseded, id) {
+		return h.Writer.RowKeys(func() error { return h.Vault.Shred(id) })
+	}
+	return h.Vault.Shred(id)
+}
+
+// Supersede lets the key of a row that t erases stay on the disk until the vault's next
+// checkpoint. It is for a live position, which lives on in the trail of the next.
+func (t *Tx) Supersede(id chat.MessageID) { t.superseded = append(t.superseded, id) }
 
 // Commit makes a tx durable and then the keys of its new rows.
 func (h *History) Commit(ctx context.Context, t *Tx) error {
@@ -162,7 +176,7 @@ func (h *History) CommitWith(ctx context.Context, t *Tx, force bool, commitVault
 	if err := h.putKeys(); err != nil {
 		return h.Broken(err)
 	}
-	if err := commitVault(); err != nil {
+	if err := h.Writer.RowKeys(commitVault); err != nil {
 		return h.Broken(fmt.Errorf("chat: commit vault: %w", err))
 	}
 	h.vaultDirty = false

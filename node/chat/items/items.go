@@ -166,7 +166,7 @@ func (sh *Shelf) Show(kind chat.UpdateKind, r *history.Record) {
 			change.Beside = append(change.Beside, sh.View(o))
 		}
 	}
-	sh.Cfg.Notify(sh.User, chat.Update{Kind: kind, Item: &change})
+	sh.hist.Writer.Announce(func() { sh.Cfg.Notify(sh.User, chat.Update{Kind: kind, Item: &change}) })
 }
 
 // Take adds a received version to t. The versions that it replaces are erased only once it is

@@ -193,7 +193,7 @@ func (rc *Receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what
 			}
 		}
 	}
-	if err := rc.Cfg.Store.Commit(ctx, chat.DeleteKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:])}); err != nil {
+	if err := rc.hist.Writer.Commit(ctx, chat.DeleteKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:])}); err != nil {
 		return err
 	}
 	delete(rc.owed, e)
@@ -291,7 +291,7 @@ func (rc *Receipts) supersedeReceipt(ctx context.Context, name string, b epochs.
 // withdraw purges a receipt or tally that a newer one repeats.
 func withdraw(ctx context.Context, ep *epochs.Epochs, old history.SealedRecord) {
 	if rec, err := ep.PurgeRecord(old); err == nil {
-		if err := ep.Cfg.Agent.Purge(ctx, rec); err != nil && !errors.Is(err, chat.ErrNotFound) {
+		if err := ep.Purge(ctx, rec); err != nil && !errors.Is(err, chat.ErrNotFound) {
 			ep.Cfg.Log.Debug("chat: withdraw an old receipt", "err", err) // its lifetime ends it
 		}
 	}

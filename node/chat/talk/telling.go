@@ -138,7 +138,7 @@ func submit(ctx context.Context, h *history.History, wraps []envelope.Wrap) erro
 		if err != nil {
 			return err
 		}
-		if err := h.Cfg.Agent.Submit(ctx, bundle.Bundle{Hop: bundle.Hop{Count: h.FirstHops(head.Tag)}, Header: head, Payload: w.Payload}, nil); err != nil {
+		if err := h.Writer.Submit(ctx, bundle.Bundle{Hop: bundle.Hop{Count: h.FirstHops(head.Tag)}, Header: head, Payload: w.Payload}, nil); err != nil {
 			return err
 		}
 	}

@@ -39,20 +39,21 @@ func (a *archiveInbox) SharedSecret(node identity.NodeID) ([32]byte, error) {
 	return nodekey.Shared(a.key, node.PublicKey())
 }
 
-func (a *archiveInbox) Open(ctx context.Context, carrier bundle.ID, messages []bundle.Bundle) error {
+func (a *archiveInbox) Open(ctx context.Context, carrier bundle.ID, messages []bundle.Bundle) (err error) {
 	if err := a.lock(); err != nil {
 		return err
 	}
-	defer a.mu.Unlock()
+	defer a.mu.Finish(&err)
 	a.inbox.OpenCopies(ctx, carrier, messages)
 	return nil
 }
 
-func (a *archiveInbox) States(ids []chat.CopyID) ([]chat.CopyState, error) {
+func (a *archiveInbox) States(ids []chat.CopyID) (_ []chat.CopyState, err error) {
 	if err := a.lock(); err != nil {
 		return nil, err
 	}
-	defer a.mu.Unlock()
+	defer a.mu.Finish(&err)
+	a.mu.Require() // senders delete the copies that the answer confirms
 	states := make([]chat.CopyState, len(ids))
 	for i, id := range ids {
 		state, err := a.queue.CopyState(id)

@@ -40,11 +40,11 @@ func (aq *archiveQueue) ArchiveFile(ctx context.Context, id chat.MessageID) (cha
 // ArchiveDone says that entries are in the archive, on its disk, and where it
 // ends now. Their content is shredded here. What is done already is passed
 // over.
-func (aq *archiveQueue) ArchiveDone(ctx context.Context, ids []chat.MessageID, head chat.ArchiveHead) error {
+func (aq *archiveQueue) ArchiveDone(ctx context.Context, ids []chat.MessageID, head chat.ArchiveHead) (err error) {
 	if err := aq.lock(); err != nil {
 		return err
 	}
-	defer aq.mu.Unlock()
+	defer aq.mu.Finish(&err)
 	return aq.queue.Done(ctx, ids, head)
 }
 

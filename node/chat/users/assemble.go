@@ -1,8 +1,6 @@
 package users
 
 import (
-	"sync"
-
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
@@ -19,7 +17,7 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 		ix = &index{Index: search.New(&s.words), stamps: stamps}
 		return ix
 	})
-	u := &Session{Owner: own, base: base{own, new(sync.Mutex), stored.Hist}, pins: s.pins, banner: s.banner, index: ix}
+	u := &Session{Owner: own, base: base{own, stored.Hist.Writer, stored.Hist}, pins: s.pins, banner: s.banner, index: ix}
 	keys := epochs.Build(own, stored, epochs.Deps{Watched: s.watched, Rooms: func() epochs.Rooms { return u.parts.Rooms }})
 	keys.Epochs.Standing.Table = s.formers
 	u.parts = delivery.Build(own, keys, delivery.Deps{

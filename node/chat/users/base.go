@@ -1,24 +1,24 @@
 package users
 
 import (
-	"sync"
-
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/commit"
 )
 
 // base is what the parts of a session share: the user, the history, and one lock. There is
 // only one because a transaction spans many parts.
 //
 // mu is held during every request and event. Only this package takes it; slow work, such as
-// reading a file, runs without it. The lock order is:
+// reading a file, runs without it, and so does the wait for the disk. A request that writes
+// releases it with Finish, to report the result of that wait. The lock order is:
 //
 //  1. Service.unlocking
 //  2. mu, of one session at a time
 //  3. one of the tables that users share (watched, pins, jobs, banner), for a single access
 type base struct {
 	history.Owner
-	mu   *sync.Mutex
+	mu   *commit.Writer
 	hist *history.History
 }
 
@@ -45,10 +45,10 @@ func (b base) lock() error {
 func (b base) enter() error { return b.lock() }
 
 // locked runs do under the lock.
-func (b base) locked(do func() error) error {
+func (b base) locked(do func() error) (err error) {
 	if err := b.lock(); err != nil {
 		return err
 	}
-	defer b.mu.Unlock()
+	defer b.mu.Finish(&err)
 	return do()
 }

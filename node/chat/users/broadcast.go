@@ -36,7 +36,7 @@ func (sn *sender) BroadcastPosition(ctx context.Context, l chat.Location, ttl ti
 	if err := sn.lock(); err != nil {
 		return nil, err
 	}
-	defer sn.mu.Unlock()
+	defer sn.mu.Finish(&err)
 	if err := sn.rules.MayShare(chat.TypeLocation); err != nil {
 		return nil, err
 	}

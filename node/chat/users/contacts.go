@@ -57,11 +57,11 @@ func (ct *contacts) Trust(ctx context.Context, id identity.UserID, fingerprint s
 }
 
 // trust records what the user says of a key. With archive, a mark tells the archive.
-func (ct *contacts) trust(ctx context.Context, id identity.UserID, fingerprint string, verified, archive bool) (chat.Person, error) {
+func (ct *contacts) trust(ctx context.Context, id identity.UserID, fingerprint string, verified, archive bool) (_ chat.Person, err error) {
 	if err := ct.lock(); err != nil {
 		return chat.Person{}, err
 	}
-	defer ct.mu.Unlock()
+	defer ct.mu.Finish(&err)
 	u, ok := ct.Cfg.Roster.User(id)
 	switch {
 	case !ok:

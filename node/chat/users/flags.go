@@ -90,11 +90,11 @@ func (fl *flags) mayMark(c identity.Conversation, ch chat.MarkChange) error {
 	return nil
 }
 
-func (fl *flags) Mark(ctx context.Context, c identity.Conversation, ch chat.MarkChange) (chat.Marked, error) {
+func (fl *flags) Mark(ctx context.Context, c identity.Conversation, ch chat.MarkChange) (_ chat.Marked, err error) {
 	if err := fl.lock(); err != nil {
 		return chat.Marked{}, err
 	}
-	defer fl.mu.Unlock()
+	defer fl.mu.Finish(&err)
 	if err := fl.mayMark(c, ch); err != nil {
 		return chat.Marked{}, err
 	}

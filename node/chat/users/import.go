@@ -65,7 +65,7 @@ func (ip *importer) store(ctx context.Context, b historyBatch, copied *int) (las
 	if err := ip.lock(); err != nil {
 		return false, err
 	}
-	defer ip.mu.Unlock()
+	defer ip.mu.Finish(&err)
 	if b.Room != nil {
 		if err := rooms.ImportLone(ctx, ip.rooms, b.Room); err != nil {
 			return false, err

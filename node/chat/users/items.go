@@ -35,14 +35,14 @@ func checkItem(d chat.ItemDraft) error {
 	return nil
 }
 
-func (si *sharedItems) Put(ctx context.Context, d chat.ItemDraft) (chat.Item, error) {
+func (si *sharedItems) Put(ctx context.Context, d chat.ItemDraft) (_ chat.Item, err error) {
 	if err := checkItem(d); err != nil {
 		return chat.Item{}, err
 	}
 	if err := si.lock(); err != nil {
 		return chat.Item{}, err
 	}
-	defer si.mu.Unlock()
+	defer si.mu.Finish(&err)
 	if d.To.IsZero() {
 		d.To = rooms.Everybody(si.rooms)
 	}
@@ -88,10 +88,10 @@ func (si *sharedItems) List(_ context.Context, space, key string) ([]chat.Item, 
 	return si.items.List(space, key)
 }
 
-func (si *sharedItems) Everybody(context.Context) (identity.Conversation, error) {
+func (si *sharedItems) Everybody(context.Context) (_ identity.Conversation, err error) {
 	if err := si.lock(); err != nil {
 		return identity.Conversation{}, err
 	}
-	defer si.mu.Unlock()
+	defer si.mu.Finish(&err)
 	return rooms.Everybody(si.rooms), nil
 }

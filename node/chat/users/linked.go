@@ -37,12 +37,12 @@ func (l *linkedDevices) revocations() map[identity.DeviceID][]byte {
 }
 
 // AddRevocations stores more of them. Once there are many, those of devices that have ended go.
-func (l *linkedDevices) AddRevocations(more map[identity.DeviceID][]byte) error {
+func (l *linkedDevices) AddRevocations(more map[identity.DeviceID][]byte) (err error) {
 	const many = 16
 	if err := l.lock(); err != nil {
 		return err
 	}
-	defer l.mu.Unlock()
+	defer l.mu.Finish(&err)
 	all := l.revocations()
 	if len(all) > many {
 		maps.DeleteFunc(all, func(id identity.DeviceID, _ []byte) bool { d, _ := l.Cfg.Roster.Device(id); return d.User != l.User })

@@ -47,11 +47,11 @@ func (ls *liveShares) SendLive(ctx context.Context, l chat.LiveShare, at chat.Lo
 
 // ShareLive begins a live share, in place of the one there may be with that
 // user. It is durable when this returns.
-func (ls *liveShares) ShareLive(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, error) {
+func (ls *liveShares) ShareLive(ctx context.Context, d chat.LiveDraft) (_ chat.LiveShare, err error) {
 	if err := ls.lock(); err != nil {
 		return chat.LiveShare{}, err
 	}
-	defer ls.mu.Unlock()
+	defer ls.mu.Finish(&err)
 	if err := ls.marks.MayWriteTo(d.To); err != nil {
 		return chat.LiveShare{}, err
 	}
@@ -72,10 +72,10 @@ func (ls *liveShares) LiveShares(ctx context.Context) ([]chat.LiveShare, error) 
 
 // StopLive ends the share with a conversation, or all with the zero one, and says
 // how many there were. That their readers are to be told is durable with it.
-func (ls *liveShares) StopLive(ctx context.Context, to identity.Conversation) (int, error) {
+func (ls *liveShares) StopLive(ctx context.Context, to identity.Conversation) (_ int, err error) {
 	if err := ls.lock(); err != nil {
 		return 0, err
 	}
-	defer ls.mu.Unlock()
+	defer ls.mu.Finish(&err)
 	return ls.shares.Stop(ctx, to)
 }

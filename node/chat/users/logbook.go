@@ -31,11 +31,11 @@ func (l *logbook) Reads(context.Context) ([]chat.ArchiveEntry, error) {
 	return l.remarks.Reads()
 }
 
-func (l *logbook) Done(ctx context.Context, ids []chat.MessageID) error {
+func (l *logbook) Done(ctx context.Context, ids []chat.MessageID) (err error) {
 	if err := l.lock(); err != nil {
 		return err
 	}
-	defer l.mu.Unlock()
+	defer l.mu.Finish(&err)
 	return l.remarks.ReadsDone(context.WithoutCancel(ctx), ids)
 }
 

@@ -41,11 +41,11 @@ func (ms *messages) CopyKey(id chat.MessageID) ([32]byte, error) {
 }
 
 // act runs one action on one message.
-func (ms *messages) act(ctx context.Context, id chat.MessageID, do func(ctx context.Context, r *history.Record) error) (chat.Message, error) {
+func (ms *messages) act(ctx context.Context, id chat.MessageID, do func(ctx context.Context, r *history.Record) error) (_ chat.Message, err error) {
 	if err := ms.lock(); err != nil {
 		return chat.Message{}, err
 	}
-	defer ms.mu.Unlock()
+	defer ms.mu.Finish(&err)
 	r, err := ms.lifetimes.Shown(id)
 	if err != nil {
 		return chat.Message{}, history.NotFound(err)
@@ -115,11 +115,11 @@ func (ms *messages) Dismiss(ctx context.Context, id chat.MessageID) (chat.Messag
 // before, so an error while reading means that the disk has failed since.
 // Without all leaves the error is ErrNotComplete, and File has the progress.
 // The caller closes the reader.
-func (ms *messages) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+func (ms *messages) OpenFile(ctx context.Context, id chat.MessageID) (_ chat.File, _ io.ReadCloser, err error) {
 	if err := ms.lock(); err != nil {
 		return chat.File{}, nil, err
 	}
-	defer ms.mu.Unlock()
+	defer ms.mu.Finish(&err)
 	return ms.files.OpenFile(ctx, id)
 }
 

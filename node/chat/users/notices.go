@@ -103,7 +103,7 @@ func (nt *notices) Release(ctx context.Context, from identity.UserID) (opened, l
 	if err := nt.lock(); err != nil {
 		return 0, 0, err
 	}
-	defer nt.mu.Unlock()
+	defer nt.mu.Finish(&err)
 	opened, left = nt.inbox.Release(context.WithoutCancel(ctx), from)
 	if nt.hist.Closed() {
 		return 0, 0, chat.ErrLocked

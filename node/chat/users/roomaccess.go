@@ -29,11 +29,11 @@ func (ra *roomAccess) SecurityGroups(context.Context) ([]chat.SecurityGroup, err
 	return rooms.SecurityGroups(ra.rooms), nil
 }
 
-func (ra *roomAccess) MakeLink(_ context.Context, c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
+func (ra *roomAccess) MakeLink(_ context.Context, c identity.Conversation, life time.Duration) (_ chat.RoomLink, err error) {
 	if err := ra.lock(); err != nil {
 		return chat.RoomLink{}, err
 	}
-	defer ra.mu.Unlock()
+	defer ra.mu.Finish(&err)
 	return ra.rooms.MakeLink(c, life)
 }
 
@@ -55,11 +55,11 @@ func (ra *roomAccess) Refuse(ctx context.Context, c identity.Conversation, users
 	})
 }
 
-func (ra *roomAccess) Petition(_ context.Context, c identity.Conversation, owner identity.UserID) (string, error) {
+func (ra *roomAccess) Petition(_ context.Context, c identity.Conversation, owner identity.UserID) (_ string, err error) {
 	if err := ra.lock(); err != nil {
 		return "", err
 	}
-	defer ra.mu.Unlock()
+	defer ra.mu.Finish(&err)
 	return rooms.Petition(ra.rooms, c, owner)
 }
 
@@ -71,11 +71,11 @@ func (ra *roomAccess) Accept(ctx context.Context, text string) (chat.Room, error
 
 // change runs the function on the user's rooms, sends the messages that result, and returns the
 // updated room.
-func (ra *roomAccess) change(ctx context.Context, do func(context.Context, *rooms.Rooms) (identity.Conversation, error)) (chat.Room, error) {
+func (ra *roomAccess) change(ctx context.Context, do func(context.Context, *rooms.Rooms) (identity.Conversation, error)) (_ chat.Room, err error) {
 	if err := ra.lock(); err != nil {
 		return chat.Room{}, err
 	}
-	defer ra.mu.Unlock()
+	defer ra.mu.Finish(&err)
 	ctx = context.WithoutCancel(ctx)
 	c, err := do(ctx, ra.rooms)
 	if err != nil {

@@ -40,11 +40,11 @@ func (mb *memberships) Room(_ context.Context, c identity.Conversation) (chat.Ro
 }
 
 // CreateRoom creates a group or room. The room is durable when it returns.
-func (mb *memberships) CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error) {
+func (mb *memberships) CreateRoom(ctx context.Context, d chat.RoomDraft) (_ chat.Room, err error) {
 	if err := mb.lock(); err != nil {
 		return chat.Room{}, err
 	}
-	defer mb.mu.Unlock()
+	defer mb.mu.Finish(&err)
 	ctx = context.WithoutCancel(ctx)
 	c, fresh, err := mb.rooms.Create(ctx, d)
 	if err != nil {
@@ -57,11 +57,11 @@ func (mb *memberships) CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.R
 }
 
 // ChangeRoom changes members, roles or settings. The change is durable when it returns.
-func (mb *memberships) ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error) {
+func (mb *memberships) ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (_ chat.Room, err error) {
 	if err := mb.lock(); err != nil {
 		return chat.Room{}, err
 	}
-	defer mb.mu.Unlock()
+	defer mb.mu.Finish(&err)
 	ctx = context.WithoutCancel(ctx)
 	added, err := mb.rooms.Change(ctx, c, change)
 	if err != nil {

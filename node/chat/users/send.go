@@ -43,11 +43,11 @@ type sender struct {
 }
 
 // post locks, sends and shows a new message.
-func (sn *sender) post(ctx context.Context, a delivery.Address, by delivery.Act, fill func(r *history.Record, t *history.Tx) error) (chat.Message, error) {
+func (sn *sender) post(ctx context.Context, a delivery.Address, by delivery.Act, fill func(r *history.Record, t *history.Tx) error) (_ chat.Message, err error) {
 	if err := sn.lock(); err != nil {
 		return chat.Message{}, err
 	}
-	defer sn.mu.Unlock()
+	defer sn.mu.Finish(&err)
 	r, fresh, err := sn.outbox.Send(ctx, a, by, fill)
 	if err != nil {
 		return chat.Message{}, err
@@ -212,11 +212,11 @@ func (sn *sender) repeatFile(ctx context.Context, d chat.FileDraft, a delivery.A
 
 // SendCall tells a user one step of a call. It leaves no row: a step that does
 // not arrive within a minute is as good as never said.
-func (sn *sender) SendCall(ctx context.Context, to identity.UserID, c chat.CallSignal) error {
+func (sn *sender) SendCall(ctx context.Context, to identity.UserID, c chat.CallSignal) (err error) {
 	if err := sn.lock(); err != nil {
 		return err
 	}
-	defer sn.mu.Unlock()
+	defer sn.mu.Finish(&err)
 	return sn.outbox.SendCall(ctx, to, c)
 }
 

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
@@ -29,7 +28,7 @@ type Service struct {
 	cfg   chat.Config
 	guard Guard
 
-	inbox   mailbox
+	inbox   *mailbox
 	naps    *history.Naps
 	watched *epochs.Watched
 	formers *standing.Table
@@ -370,28 +369,20 @@ func (s *Service) Banner() chat.Banner { return s.banner.now() }
 
 // dispatch hands events to the sessions they concern. Arrivals of one user go
 // together, so that one commit serves many.
-func (s *Service) dispatch(ctx context.Context, evs []any) {
+func (s *Service) dispatch(ctx context.Context, r round) {
+	for _, u := range r.logins {
+		u.resume(ctx)
+	}
+	if slices.Contains(r.others, any(chat.ContactsChanged{})) {
+		s.banner.refresh()
+	}
 	arrived := make(map[identity.UserID][]chat.Arrived)
-	seen := map[bundle.ID]bool{} // each user who begins to watch a tag has it delivered once more
-	for _, ev := range evs {
-		switch ev := ev.(type) {
-		case chat.Arrived:
-			if !seen[ev.ID] {
-				seen[ev.ID] = true
-				s.sort(ev, arrived)
-			}
-		case chat.ContactsChanged:
-			s.banner.refresh()
-		case resumeSession:
-			ev.resume(ctx)
-		default:
-			for _, u := range s.unlocked() {
-				u.handle(ctx, ev)
-			}
-		}
+	for _, ev := range r.arrivals {
+		s.sort(ev, arrived)
 	}
 	for _, u := range s.unlocked() {
-		for batch := range slices.Chunk(arrived[u.User], delivery.MaxBatch) {
+		u.handle(ctx, r.others)
+		if batch := arrived[u.User]; len(batch) > 0 {
 			u.receive(ctx, batch)
 		}
 	}
@@ -418,48 +409,6 @@ func (s *Service) sort(ev chat.Arrived, arrived map[identity.UserID][]chat.Arriv
 	}
 }
 
-// A mailbox holds events between the agent and the loop.
-type mailbox struct {
-	ready chan struct{}
-	state *mailboxState
-}
-
-type mailboxState struct {
-	mu     sync.Mutex
-	events []any
-	blobs  map[blob.Root]int // where the newest progress of a blob stands
-}
-
-func newMailbox() mailbox {
-	return mailbox{ready: make(chan struct{}, 1), state: &mailboxState{blobs: make(map[blob.Root]int)}}
-}
-
-func (m mailbox) put(ev any) {
-	m.state.mu.Lock()
-	defer m.state.mu.Unlock()
-	if p, ok := ev.(chat.BlobProgress); ok {
-		if i, ok := m.state.blobs[p.Root]; ok {
-			m.state.events[i] = ev
-			return
-		}
-		m.state.blobs[p.Root] = len(m.state.events)
-	}
-	m.state.events = append(m.state.events, ev)
-	select {
-	case m.ready <- struct{}{}:
-	default:
-	}
-}
-
-func (m mailbox) take() []any {
-	m.state.mu.Lock()
-	defer m.state.mu.Unlock()
-	evs := m.state.events
-	m.state.events = nil
-	clear(m.state.blobs)
-	return evs
-}
-
 // everything is allowed where nobody says otherwise.
 type everything struct{}
 
@@ -484,16 +433,14 @@ func (s *Service) CountOff(ctx context.Context, off time.Duration) error { retur
 // of this board.
 func (s *Service) CopyWarnings() (codes []string) {
 	for _, u := range s.unlocked() {
-		if !u.mu.TryLock() {
-			continue // at work: the next question finds it out
-		}
-		if u.parts.Board.Back.Retired > 0 {
-			codes = append(codes, "board_replaced")
-		}
-		if u.parts.Board.Back.Old > 0 {
-			codes = append(codes, "old_board")
-		}
-		u.mu.Unlock()
+		u.mu.Peek(func() { // if the session is at work, the next question finds it out
+			if u.parts.Board.Back.Retired > 0 {
+				codes = append(codes, "board_replaced")
+			}
+			if u.parts.Board.Back.Old > 0 {
+				codes = append(codes, "old_board")
+			}
+		})
 	}
 	return codes
 }

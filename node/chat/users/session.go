@@ -74,12 +74,18 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 	u := s.assemble(user, keys.Device.Public(), vault)
 	if err := u.load(ctx, keys, s.tagKeys); err != nil {
 		u.index.Close()
-		return nil, errors.Join(err, vault.Close())
+		return nil, errors.Join(err, u.hist.Vault.Close())
 	}
+	u.mu.Start(u.parts.Copies.AfterRollback)
 	return u, nil
 }
 
 func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32]byte) error {
+	vault, err := s.mu.OpenVault(s.User, s.hist.Vault)
+	if err != nil {
+		return err
+	}
+	s.hist.Vault = vault
 	if err := s.parts.Hist.LoadKeys(); err != nil {
 		return err
 	}
@@ -229,12 +235,22 @@ func (s *Session) rosterChanged(ctx context.Context) {
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateContact})
 }
 
-// handle applies an event from the mesh agent about a bundle that this user sent, or about a blob.
-func (s *Session) handle(ctx context.Context, ev any) {
-	if s.lock() != nil {
+// handle applies events from the mesh agent about bundles that this user sent, or about blobs.
+// They need no sync: after a crash, resume asks the agent again.
+func (s *Session) handle(ctx context.Context, evs []any) {
+	if len(evs) == 0 || s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
+	defer s.mu.Lazily(true)()
+	for _, ev := range evs {
+		if !s.hist.Closed() {
+			s.handleOne(ctx, ev)
+		}
+	}
+}
+
+func (s *Session) handleOne(ctx context.Context, ev any) {
 	var err error
 	switch ev := ev.(type) {
 	case chat.Carried:

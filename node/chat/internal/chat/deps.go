@@ -98,6 +98,8 @@ type Arrived struct {
 	Tag  identity.Tag
 	Kind bundle.Kind
 	From identity.NodeID // the author's, if it came straight from there; else zero
+
+	Precedence bundle.Precedence // decides the order in which bundles are opened
 }
 
 // Carried: a neighbour has taken a durable copy. AtReader is set when that
