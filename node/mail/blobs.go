@@ -90,7 +90,15 @@ func (s blobStore) DropBlob(_ context.Context, root blob.Root) error {
 	if s.pinned(root) {
 		return nil // chat drops it when the last message that needs it is gone
 	}
-	return agentError(s.blobs().Delete(root))
+	return agentError(s.delete(root))
+}
+
+// delete removes a blob, after the changes that made it unnecessary have become durable.
+func (s blobStore) delete(root blob.Root) error {
+	if err := s.store.Barrier()(); err != nil {
+		return err
+	}
+	return s.blobs().Delete(root)
 }
 
 // pinned reads chat's pins where they are durable: chat itself may not run yet.
@@ -151,7 +159,7 @@ func (s chatBlobs) Drop(_ context.Context, root blob.Root) error {
 	if s.owedToArchive(root) {
 		return nil // the agent drops it when its blob bundle expires
 	}
-	return chatError(s.blobs().Delete(root))
+	return chatError(s.delete(root))
 }
 
 // BucketArchivePin lists the own files that the archive has not confirmed. A key begins with the

@@ -43,6 +43,10 @@ func (s agentStore) Epoch() [8]byte {
 }
 
 func (s agentStore) CommitEach(ctx context.Context, txns [][]mesh.Op) []error {
+	return agentErrors(s.store.CommitEach(ctx, storeTxns(txns)))
+}
+
+func storeTxns(txns [][]mesh.Op) [][]store.Op {
 	out := make([][]store.Op, len(txns))
 	for i, ops := range txns {
 		out[i] = make([]store.Op, len(ops))
@@ -50,7 +54,10 @@ func (s agentStore) CommitEach(ctx context.Context, txns [][]mesh.Op) []error {
 			out[i][j] = storeOp(op)
 		}
 	}
-	errs := s.store.CommitEach(ctx, out)
+	return out
+}
+
+func agentErrors(errs []error) []error {
 	for i, err := range errs {
 		errs[i] = agentError(err)
 	}

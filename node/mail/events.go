@@ -13,6 +13,7 @@ import (
 // to those programs, and everything else goes to chat.
 func (p *Post) Run(ctx context.Context, sub *mesh.Subscription) error {
 	defer sub.Close()
+	sub.UrgentFirst()
 	for {
 		e, err := sub.Next(ctx)
 		if err != nil {
@@ -34,7 +35,7 @@ func (p *Post) dispatch(e mesh.Event) {
 	switch e := e.(type) {
 	case mesh.Arrived:
 		if !p.arrived(e) {
-			p.d.Chat(chat.Arrived{ID: e.ID, Tag: e.Tag, Kind: e.Kind, From: e.From})
+			p.d.Chat(chat.Arrived{ID: e.ID, Tag: e.Tag, Kind: e.Kind, From: e.From, Precedence: e.Precedence})
 		}
 	case mesh.Carried:
 		if e.Peer == p.d.CoreNode {

@@ -83,11 +83,19 @@ func New(d Deps) *Post {
 
 // Submit implements chat.Agent. It queues a bundle for delivery; readers are the recipients' nodes.
 func (p *Post) Submit(ctx context.Context, b bundle.Bundle, readers []identity.NodeID) error {
+	return p.submitted(p.d.Agent.Submit(ctx, b, p.submitOptions(readers)))
+}
+
+func (p *Post) submitOptions(readers []identity.NodeID) mesh.SubmitOptions {
 	o := mesh.SubmitOptions{Near: readers}
 	if p.d.Witnesses != nil {
 		o.Witnesses = p.d.Witnesses(readers)
 	}
-	err := p.d.Agent.Submit(ctx, b, o)
+	return o
+}
+
+// submitted translates the result of a submission, and triggers dialling after a success.
+func (p *Post) submitted(err error) error {
 	switch {
 	case errors.Is(err, mesh.ErrExists):
 		return nil

@@ -22,11 +22,15 @@ var (
 )
 
 func (s chatStore) Commit(ctx context.Context, ops ...chat.Op) error {
+	return chatError(s.store.Commit(ctx, timelineOps(ops)...))
+}
+
+func timelineOps(ops []chat.Op) []store.Op {
 	out := make([]store.Op, len(ops))
 	for i, op := range ops {
 		out[i] = timelineOp(op)
 	}
-	return chatError(s.store.Commit(ctx, out...))
+	return out
 }
 
 func timelineOp(op chat.Op) store.Op {
