@@ -159,6 +159,22 @@ func (l *ledger) write(ctx context.Context, s *stream, r streamRecord, with ...c
 	return nil
 }
 
+// stage is write for the entry of a message that is about to be submitted. The entry becomes
+// durable with that bundle, so it needs no sync of its own.
+func (l *ledger) stage(ctx context.Context, s *stream, r streamRecord, with ...chat.Op) error {
+	store, ok := l.d.Store.(interface {
+		Stage(context.Context, ...chat.Op) error
+	})
+	if !ok {
+		return l.write(ctx, s, r, with...)
+	}
+	if err := store.Stage(ctx, append(with, put(streamKey(s.device), r))...); err != nil {
+		return err
+	}
+	s.record = r
+	return nil
+}
+
 // keep numbers and stores a message for each of the devices that takes lists.
 func (l *ledger) keep(ctx context.Context, archives []identity.DeviceID, b bundle.Bundle, file *chat.KeptFile) error {
 	l.mu.Lock()
@@ -202,7 +218,7 @@ func (l *ledger) add(ctx context.Context, s *stream, id bundle.ID, r entryRecord
 	if key := r.pinKey(s.device, number); key != "" {
 		ops = append(ops, chat.PutKV{Bucket: mail.BucketArchivePin, Key: key, Value: r.FileBundle[:]})
 	}
-	if err := l.write(ctx, s, next, ops...); err != nil {
+	if err := l.stage(ctx, s, next, ops...); err != nil {
 		return err
 	}
 	s.unlisted = append(s.unlisted, entry{number, id, len(r.Bundle), r.At})
