@@ -54,6 +54,7 @@ type lossKind struct {
 
 const (
 	indexDir    = "db/index"
+	journalFile = "db/journal"
 	blobsDir    = "db/blobs"
 	payloadDir  = "db/payload"
 	anchorName  = "anchor"
@@ -83,7 +84,13 @@ func within(name, pattern string) bool {
 	return false
 }
 
+// inIndex reports whether a file is part of the index. The journal holds its latest changes.
+func inIndex(name string) bool { return name == journalFile || within(name, indexDir) }
+
 func kindOf(name string) lossKind {
+	if inIndex(name) {
+		name = indexDir
+	}
 	return lossKinds[slices.IndexFunc(lossKinds, func(k lossKind) bool { return within(name, k.pattern) })]
 }
 
@@ -139,10 +146,10 @@ func assess(report backup.Report) (*salvage, error) {
 		return nil, fmt.Errorf("board: %w: %w", ErrNodeKeyLost, report.Err())
 	}
 	s := &salvage{damage: Damage{Cut: report.Cut, BadBytes: report.BadBytes, Lost: []Loss{}, Unnamed: report.Unnamed}}
-	indexLost := report.UnnamedEssential > 0 || slices.ContainsFunc(report.Files, func(f backup.File) bool { return f.Missing > 0 && within(f.Name, indexDir) })
+	indexLost := report.UnnamedEssential > 0 || slices.ContainsFunc(report.Files, func(f backup.File) bool { return f.Missing > 0 && inIndex(f.Name) })
 	for _, f := range report.Files {
 		lost := f.Missing
-		if indexLost && within(f.Name, indexDir) {
+		if indexLost && inIndex(f.Name) {
 			s.drop = append(s.drop, f.Name)
 			lost = f.Size
 		} else if lost > 0 {
