@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -51,6 +52,8 @@ func ruin(path, how string) error {
 	case "cut short":
 		if end /= 2; filepath.Ext(path) == ".mem" {
 			end = min(end, used.log)
+		} else if strings.HasSuffix(path, journalPath) {
+			end = 4096 // its first record
 		}
 		raw = raw[:end]
 	case "zeros":
@@ -93,15 +96,18 @@ var damageTable = []struct {
 	{"db/payload/*.seg", "stored bundles", [5]string{nothing, nothing, nothing, nothing, nothing}},
 	{"db/blobs/*/*.leaves", "content of files", [5]string{file, file, file, file, file}},
 	{"db/blobs/*/*.proofs", "Merkle proofs of that content", [5]string{file, file, file, file, file}},
+	{journalPath, "the latest changes; exists only after a crash", [5]string{nothing, both, both, both, both}},
 }
 
 // used is a node's folder after some use, as a power cut leaves it.
 var used struct {
 	once       sync.Once
-	dir        string
+	dir        string // holds one copy with the last messages in the journal, and one with them in the index
 	alice, ann identity.UserID
 	log        int // bytes of the index's log before the last messages
 }
+
+const journalPath = "db/journal"
 
 const usedText = "the third text of this folder"
 
@@ -140,7 +146,18 @@ func makeUsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := copyFolder(dir, h.Dir()); err != nil {
+	if err := copyFolder(filepath.Join(dir, "journal"), h.Dir()); err != nil {
+		t.Fatal(err)
+	}
+	for range 17 { // more than the journal holds
+		payload := make([]byte, 64<<10)
+		rand.Read(payload)
+		status, _, err := r.postOnce("/v1/bundles?tag="+identity.Tag{1}.String(), "application/octet-stream", "", payload, false)
+		if err != nil || status != http.StatusCreated {
+			t.Fatalf("raw bundle: got status %d and error %v, want 201", status, err)
+		}
+	}
+	if err := copyFolder(filepath.Join(dir, "index"), h.Dir()); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.down(); err != nil {
@@ -172,11 +189,15 @@ func copyFolder(to, from string) error {
 }
 
 // A usedNode is a copy of the used folder with ports of its own.
-func usedNode(t *testing.T) (dir string, page string) {
+func usedNode(t *testing.T, inJournal bool) (dir string, page string) {
 	t.Helper()
 	used.once.Do(func() { makeUsed(t) })
 	dir = t.TempDir()
-	if err := copyFolder(dir, used.dir); err != nil {
+	from := "index"
+	if inJournal {
+		from = "journal"
+	}
+	if err := copyFolder(dir, filepath.Join(used.dir, from)); err != nil {
 		t.Fatal(err)
 	}
 	page = freeAddr(t)
@@ -305,7 +326,7 @@ func TestDamageTable(t *testing.T) {
 	for _, c := range cases {
 		row, how := damageTable[c.row], damages[c.how]
 		t.Run(row.name+"/"+how, func(t *testing.T) {
-			dir, page := usedNode(t)
+			dir, page := usedNode(t, row.name == journalPath)
 			files, err := filepath.Glob(filepath.Join(dir, row.name))
 			if err != nil || len(files) == 0 {
 				t.Fatalf("no such file (%v)", err)

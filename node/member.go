@@ -129,6 +129,9 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	outer := ctx
 	var agentErr error
 	g, ctx := errgroup.WithContext(ctx)
+	if !n.startJournal() {
+		g.Go(func() error { return n.retryJournal(ctx) })
+	}
 	g.Go(func() error { return n.time.KeepFloor(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
 	g.Go(func() error { return n.activity.Run(ctx) })
