@@ -86,7 +86,10 @@ func (d *DB) markUnreadable() error {
 // abandons Badger.
 func (d *DB) closeBadger() error {
 	done := make(chan error, 1)
-	go func() { done <- d.db.Close() }()
+	go func() {
+		d.compaction.close()
+		done <- d.db.Close()
+	}()
 	select {
 	case err := <-done:
 		return err

@@ -50,6 +50,7 @@ func (d *DB) reopen() error {
 	d.mu.Unlock()
 	d.log = newestLog(d.dir)
 	d.space.extend(d.dir, d.log, 0)
+	d.superviseCompactors()
 	return d.syncDir()
 }
 

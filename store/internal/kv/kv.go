@@ -110,6 +110,8 @@ type DB struct {
 	space   logSpace
 	syncs   atomic.Uint64
 
+	compaction *compaction // nil while db is read-only
+
 	mu         sync.Mutex
 	readOnly   bool
 	broken     error
@@ -144,6 +146,7 @@ func Open(dir string, o Options) (*DB, error) {
 	d.log = newestLog(dir)
 	if !o.ReadOnly {
 		d.space.extend(dir, d.log, 0)
+		d.superviseCompactors()
 	}
 	if err := d.syncDir(); err != nil {
 		return nil, errors.Join(err, d.Close())
@@ -207,7 +210,7 @@ func small(dir string) badger.Options {
 		WithNumMemtables(2).
 		WithValueLogFileSize(1 << 20).
 		WithBlockCacheSize(0).
-		WithIndexCacheSize(1 << 20).
+		WithIndexCacheSize(0). // only encrypted tables use it, and it has a ticker
 		WithNumLevelZeroTables(2).
 		WithNumLevelZeroTablesStall(4).
 		WithNumCompactors(2).
@@ -443,6 +446,7 @@ func (d *DB) syncNewLogs() error {
 	if !fresh {
 		return nil
 	}
+	d.compaction.wake()
 	return d.syncDir()
 }
 
