@@ -59,8 +59,8 @@ func (o *object) placeConfig() {
 // make every node store.
 func (s *state) roomForConfig(o *object) bool {
 	scopes, others := map[string]bool{o.config.Scope: true}, 0
-	for _, old := range s.objects {
-		if old.Kind == KindConfig && old.config.Issuer == o.config.Issuer && !bytes.Equal(old.subject, o.subject) {
+	for _, old := range s.lookup.byKind[KindConfig] {
+		if old.config.Issuer == o.config.Issuer && !bytes.Equal(old.subject, o.subject) {
 			others++
 			scopes[old.config.Scope] = true
 		}
@@ -81,8 +81,8 @@ func (r *register) Configs() []ConfigObject {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	var out []ConfigObject
-	for _, o := range r.state.objects {
-		if o.Kind == KindConfig && !r.state.fallen(o) {
+	for _, o := range r.state.lookup.byKind[KindConfig] {
+		if !r.state.fallen(o) {
 			out = append(out, ConfigObject{o.config, slices.Clone(o.chain)})
 		}
 	}

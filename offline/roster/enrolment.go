@@ -3,7 +3,6 @@ package roster
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 
 	"outrider/mesh/identity"
@@ -30,18 +29,9 @@ func (r *register) Enrolments() []Enrolment {
 	defer r.mu.RUnlock()
 	var out []Enrolment
 	for _, chain := range r.state.issuers {
-		d := chain.Leaf()
-		if d.Class != identity.ClassDelegate || !r.usable(chain) {
-			continue
+		if e, open := r.enrolment(chain); open {
+			out = append(out, e)
 		}
-		e := Enrolment{Subject: [identity.SubjectSize]byte(d.Subject), Delegate: d}
-		e.Name = r.nameOf(identity.UserID(d.Subject))
-		e.Users = r.redeemedUsers(d)
-		e.Nodes = r.redeemedNodes(d)
-		if len(e.Users) == 0 && len(e.Nodes) == 0 && r.spent(d) {
-			continue
-		}
-		out = append(out, e)
 	}
 	slices.SortFunc(out, func(a, b Enrolment) int {
 		if c := bytes.Compare(a.Subject[:], b.Subject[:]); c != 0 {
@@ -50,6 +40,19 @@ func (r *register) Enrolments() []Enrolment {
 		return bytes.Compare(a.Delegate.Raw(), b.Delegate.Raw())
 	})
 	return out
+}
+
+// enrolment describes an issuer, and reports whether it is one of Enrolments. The caller holds the lock.
+func (r *register) enrolment(issuer identity.Chain) (e Enrolment, open bool) {
+	d := issuer.Leaf()
+	if d.Class != identity.ClassDelegate || !r.usable(issuer) {
+		return e, false
+	}
+	e = Enrolment{Subject: [identity.SubjectSize]byte(d.Subject), Delegate: d}
+	e.Name = r.nameOf(identity.UserID(d.Subject))
+	e.Users = r.redeemedUsers(d)
+	e.Nodes = r.redeemedNodes(d)
+	return e, len(e.Users) > 0 || len(e.Nodes) > 0 || !r.spent(d)
 }
 
 // spent reports whether final certificates have closed the ticket d, so that it can certify
@@ -77,11 +80,9 @@ func (r *register) redeemedUsers(d identity.Certificate) (out []identity.Certifi
 
 // redeemedNodes returns the valid provisional node certificates that ticket d issued.
 func (r *register) redeemedNodes(d identity.Certificate) (out []identity.Certificate) {
-	for _, list := range r.state.nodes {
-		for _, o := range list {
-			if o.chain.Provisional() && o.cert.Issuer == d.Key.ID() && r.usable(o.chain) && !r.state.ticketClosed(o.chain) {
-				out = append(out, o.cert)
-			}
+	for _, o := range r.state.lookup.nodesByTicket[d.Key.ID()] {
+		if r.usable(o.chain) && !r.state.ticketClosed(o.chain) {
+			out = append(out, o.cert)
 		}
 	}
 	sortCertificates(out)
@@ -160,7 +161,7 @@ func (r *register) FindUser(nameOrID string) ([]identity.UserID, error) {
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	out := typed.Named(slices.Collect(maps.Keys(r.state.profiles)), r.nameOf, nameOrID)
+	out := typed.Named(r.state.mayBeNamed(nameOrID), r.nameOf, nameOrID)
 	slices.SortFunc(out, identity.UserID.Compare)
 	return out, nil
 }

@@ -18,9 +18,13 @@ type Gone struct {
 // Gone returns the revoked users with the given name or id.
 func (r *register) Gone(nameOrID string) (out []Gone) {
 	r.mu.RLock()
-	for id, certs := range r.state.users {
+	ids := r.state.mayBeNamed(nameOrID)
+	if id, err := identity.ParseUserID(nameOrID); err == nil && !slices.Contains(ids, id) {
+		ids = append(ids, id)
+	}
+	for _, id := range ids {
 		g := Gone{ID: id, Name: r.nameOf(id)}
-		for _, o := range certs {
+		for _, o := range r.state.users[id] {
 			g.Generation = max(g.Generation, o.cert.Generation)
 		}
 		if typed.SameName(g.Name, nameOrID) || id.String() == nameOrID {

@@ -44,6 +44,7 @@ func (s *state) inherits(o *object) bool { return s.invited(o) && s.inherited.ha
 func (r *register) Inherit(record []byte) (done func() []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.state.changes.addEverybody()
 	h := &r.state.inherited
 	h.keys, h.open = map[[sha256.Size]byte]bool{}, record == nil
 	for ; len(record) >= sha256.Size; record = record[sha256.Size:] {
@@ -53,6 +54,7 @@ func (r *register) Inherit(record []byte) (done func() []byte) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		h.open = false
+		r.state.changes.addEverybody()
 		out := []byte{}
 		for _, k := range slices.SortedFunc(maps.Keys(h.keys), func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) }) {
 			out = append(out, k[:]...)

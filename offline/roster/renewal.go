@@ -206,15 +206,13 @@ func (r *register) place(o *object) Place {
 // redeemedTwice reports whether a join link was used for more than one node. The caller holds
 // the lock.
 func (r *register) redeemedTwice(ticket identity.Certificate) bool {
-	n := 0
-	for _, list := range r.state.nodes {
-		if slices.ContainsFunc(list, func(o *object) bool {
-			return o.chain.Provisional() && o.cert.Issuer == ticket.Key.ID() && r.state.stands(o)
-		}) {
-			n++
+	nodes := map[identity.NodeID]bool{}
+	for _, o := range r.state.lookup.nodesByTicket[ticket.Key.ID()] {
+		if r.state.stands(o) {
+			nodes[o.cert.NodeID()] = true
 		}
 	}
-	return n > 1
+	return len(nodes) > 1
 }
 
 // stands reports whether an object is still authorised, ignoring its dates.

@@ -70,10 +70,8 @@ func (r *register) SignOuts() map[identity.UserID]uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	out := map[identity.UserID]uint64{}
-	for _, o := range r.state.objects {
-		if o.Kind == KindSignOut {
-			out[identity.UserID(o.subject)] += o.number
-		}
+	for _, o := range r.state.lookup.byKind[KindSignOut] {
+		out[identity.UserID(o.subject)] += o.number
 	}
 	return out
 }
@@ -90,10 +88,8 @@ type SignOutOrder struct {
 func (r *register) SignOutOrders() (out []SignOutOrder) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for _, o := range r.state.objects {
-		if o.Kind == KindSignOut {
-			out = append(out, SignOutOrder{identity.UserID(o.subject), o.signer, o.number})
-		}
+	for _, o := range r.state.lookup.byKind[KindSignOut] {
+		out = append(out, SignOutOrder{identity.UserID(o.subject), o.signer, o.number})
 	}
 	return out
 }

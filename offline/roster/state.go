@@ -32,6 +32,9 @@ type state struct {
 	kept      map[mark]bool                    // what they signed and stays good
 
 	inherited inheritance
+
+	lookup  lookup
+	changes *changeLog
 }
 
 func newState() state {
@@ -45,6 +48,7 @@ func newState() state {
 		profiles: map[identity.UserID][]*object{}, statements: map[identity.UserID][]*object{},
 		revokers: map[identity.PublicKey]*revoker{}, revoked: map[identity.KeyID]bool{},
 		dismissed: map[identity.PublicKey]dismissal{}, kept: map[mark]bool{},
+		changes: new(changeLog),
 	}
 }
 
@@ -56,8 +60,14 @@ func (s *state) learn(c identity.Chain) (news bool) {
 			continue
 		}
 		id := cert.Key.ID()
-		if old, ok := s.issuers[id]; ok && !newer(cert, old.Leaf()) {
+		old, ok := s.issuers[id]
+		if ok && !newer(cert, old.Leaf()) {
 			continue
+		}
+		s.lookup.setIssuer(old.Leaf(), false)
+		s.lookup.setIssuer(cert, true)
+		if ok || cert.Class == identity.ClassAdmin {
+			s.changes.addEverybody()
 		}
 		s.issuers[id] = slices.Clone(c[i:])
 		if cert.Class == identity.ClassAdmin {
@@ -108,6 +118,7 @@ func (o *object) wins(old *object) bool {
 func (s *state) put(o *object) bool {
 	news := s.learn(o.chain)
 	if o.Kind == KindRevocation {
+		s.changes.addEverybody()
 		return s.putRevocation(o) || news
 	}
 	key := o.key()
@@ -127,6 +138,8 @@ func (s *state) put(o *object) bool {
 
 // index enters o where the views look for it.
 func (s *state) index(o *object) {
+	s.lookup.setObject(o, true)
+	s.changes.addObject(o)
 	switch o.Kind {
 	case KindUser:
 		uid := o.cert.UserID()
@@ -139,6 +152,9 @@ func (s *state) index(o *object) {
 		s.closeUser(uid)
 	case KindDevice:
 		id, uid := o.cert.DeviceID(), o.cert.UserID()
+		if old := s.devices[id]; old != nil {
+			s.changes.addObject(old) // it may have been another user's
+		}
 		s.devices[id] = o
 		s.know(o.cert.Key)
 		if s.ofUser[uid] == nil {
@@ -175,6 +191,8 @@ func (s *state) drop(old *object) {
 	if old == nil {
 		return
 	}
+	s.lookup.setObject(old, false)
+	s.changes.addObject(old)
 	is := func(o *object) bool { return o == old }
 	switch old.Kind {
 	case KindUser:

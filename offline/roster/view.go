@@ -3,7 +3,6 @@ package roster
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ type register struct {
 	mu      sync.RWMutex
 	state   state
 	changed chan struct{}
+	listing listing
 }
 
 // Changed returns a channel that is closed at the next change of what the
@@ -62,26 +62,6 @@ type Device struct {
 	Kinds      identity.Kinds         // of content that it understands; see Understands
 }
 
-// Users returns everybody whom an admin has admitted and nobody has revoked, by
-// name and then by id.
-func (r *register) Users() []User {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	var out []User
-	for id := range r.state.users {
-		if u, ok := r.user(id); ok {
-			out = append(out, u)
-		}
-	}
-	slices.SortFunc(out, func(a, b User) int {
-		if c := strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)); c != 0 {
-			return c
-		}
-		return a.ID.Compare(b.ID)
-	})
-	return out
-}
-
 // User returns one user, if nobody has revoked every certificate of theirs.
 func (r *register) User(id identity.UserID) (User, bool) {
 	r.mu.RLock()
@@ -97,10 +77,8 @@ func (r *register) Heard(id identity.UserID) (name string, known bool) {
 	defer r.mu.RUnlock()
 	name = r.name(id, r.current(id))
 	known = len(r.state.users[id]) > 0 || len(r.state.profiles[id]) > 0
-	for _, chain := range r.state.issuers {
-		if known = known || invites(chain.Leaf(), id); known {
-			break
-		}
+	for _, ticket := range r.state.lookup.tickets[id] {
+		known = known || invites(r.state.issuers[ticket].Leaf(), id)
 	}
 	return name, known
 }
@@ -150,21 +128,25 @@ func (r *register) ByKey(key identity.PublicKey) (identity.UserID, identity.Chai
 // ByName returns the users whom a typed name can mean (typed.Named). Names are
 // not unique: two nodes that are cut off from each other can give one twice.
 func (r *register) ByName(name string) []User {
-	return typed.Named(r.Users(), func(u User) string { return u.Name }, name)
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return typed.Named(r.usersNamed(name), func(u User) string { return u.Name }, name)
 }
 
 // Holders returns whom a name belongs to, capitals and the form of Unicode aside:
 // the users who bear it, and those whose link can still be redeemed.
 func (r *register) Holders(name string) (out []identity.UserID) {
-	for _, u := range r.Users() {
-		if typed.SameName(u.Name, name) {
-			out = append(out, u.ID)
-		}
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, u := range r.usersNamed(name) {
+		out = append(out, u.ID)
 	}
-	for _, e := range r.Enrolments() {
-		id := identity.UserID(e.Subject)
-		if e.Delegate.Roles&identity.RoleUser != 0 && typed.SameName(e.Name, name) && !slices.Contains(out, id) {
-			out = append(out, id)
+	for _, id := range r.state.mayBeNamed(name) {
+		for _, ticket := range r.state.lookup.tickets[id] {
+			e, open := r.enrolment(r.state.issuers[ticket])
+			if open && e.Delegate.Roles&identity.RoleUser != 0 && typed.SameName(e.Name, name) && !slices.Contains(out, id) {
+				out = append(out, id)
+			}
 		}
 	}
 	return out
@@ -178,15 +160,7 @@ func (r *register) Met(id identity.UserID) bool {
 	if len(r.state.profiles[id]) == 0 {
 		return false
 	}
-	if len(r.state.users[id]) > 0 {
-		return true
-	}
-	for _, chain := range r.state.issuers {
-		if d := chain.Leaf(); d.Class == identity.ClassDelegate && identity.UserID(d.Subject) == id {
-			return true
-		}
-	}
-	return false
+	return len(r.state.users[id]) > 0 || len(r.state.lookup.tickets[id]) > 0
 }
 
 // NameIn returns the display name that a sealed object gives, if it is such an

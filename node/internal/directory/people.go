@@ -26,8 +26,9 @@ type People struct {
 var _ chat.Roster = People{}
 
 func (p People) Users() []chat.User {
-	var out []chat.User
-	for _, u := range p.Roster.Users() {
+	users := p.Roster.Users()
+	out := make([]chat.User, 0, len(users))
+	for _, u := range users {
 		out = append(out, chatUser(u))
 	}
 	return out

@@ -47,11 +47,12 @@ type Table struct {
 	cfg *chat.Config
 
 	// Only Load and Look use these.
-	valid   map[identity.DeviceID]identity.Chain
-	arrival uint64 // up to which all of valid were so
-	changed <-chan struct{}
-	scanned time.Duration
-	unsaved map[identity.DeviceID]bool
+	valid    map[identity.DeviceID]identity.Chain
+	arrival  uint64 // up to which all of valid were so
+	changed  <-chan struct{}
+	scanned  time.Duration
+	revision uint64 // of the roster, when valid was computed
+	unsaved  map[identity.DeviceID]bool
 
 	mu      sync.Mutex
 	formers map[identity.DeviceID]former
@@ -123,15 +124,45 @@ func (t *Table) Look(ctx context.Context) {
 	t.arrival = arrival
 }
 
-func (t *Table) scan(now int64) {
-	roster, valid := t.cfg.Roster, make(map[identity.DeviceID]identity.Chain, len(t.valid))
-	for _, u := range roster.Users() {
+// A changeTracker is a roster that knows whom its changes affect; see roster.Roster.ChangedUsers.
+type changeTracker interface {
+	ChangedUsers(revision uint64) (users []identity.UserID, current uint64, all bool)
+}
+
+// validDevices returns the devices that are valid now. If it can, it checks only the users who have
+// changed since the last call.
+func (t *Table) validDevices() map[identity.DeviceID]identity.Chain {
+	roster, all := t.cfg.Roster, true
+	var changed []identity.UserID
+	if tracker, ok := roster.(changeTracker); ok {
+		changed, t.revision, all = tracker.ChangedUsers(t.revision)
+	}
+	valid := map[identity.DeviceID]identity.Chain{}
+	add := func(u chat.User) {
 		for _, d := range roster.Devices(u.ID) {
 			if !u.Frozen && len(d.Chain) > 1 {
 				valid[d.ID] = d.Chain
 			}
 		}
 	}
+	if all || t.valid == nil {
+		for _, u := range roster.Users() {
+			add(u)
+		}
+		return valid
+	}
+	valid = maps.Clone(t.valid)
+	maps.DeleteFunc(valid, func(_ identity.DeviceID, c identity.Chain) bool { return slices.Contains(changed, c[0].UserID()) })
+	for _, id := range changed {
+		if u, ok := roster.User(id); ok {
+			add(u)
+		}
+	}
+	return valid
+}
+
+func (t *Table) scan(now int64) {
+	roster, valid := t.cfg.Roster, t.validDevices()
 	formers := maps.Clone(t.formers)
 	// A clock that is far ahead at the start hides all devices, and one may be replaced before it
 	// is corrected. None of their mail counts as in time, since the clock may be right.
