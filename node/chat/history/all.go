@@ -15,7 +15,7 @@ import (
 const allAtOnce = 1000
 
 // All yields the readable rows of all conversations, without remarks (edits, reactions and the
-// like). It runs during login, so it is optimised for speed: rows are read in store order and
+// like). It is optimised for speed: rows are read in store order and
 // decrypted on all processors. An error ends the sequence.
 func (h *History) All() iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
@@ -26,7 +26,7 @@ func (h *History) All() iter.Seq2[*Record, error] {
 					yield(nil, err)
 					return
 				}
-				for _, r := range h.readAll(rows) {
+				for _, r := range h.ReadAll(rows) {
 					if r != nil && !yield(r, nil) {
 						return
 					}
@@ -40,9 +40,9 @@ func (h *History) All() iter.Seq2[*Record, error] {
 	}
 }
 
-// readAll decrypts rows in parallel, with nil for an unreadable row. That is safe because Read
+// ReadAll decrypts rows in parallel, with nil for an unreadable row. That is safe because Read
 // changes nothing and the caller holds the session's lock.
-func (h *History) readAll(rows []chat.Row) []*Record {
+func (h *History) ReadAll(rows []chat.Row) []*Record {
 	const few = 50 // minimum rows per additional goroutine
 	out := make([]*Record, len(rows))
 	readers := min(runtime.GOMAXPROCS(0), 1+len(rows)/few)

@@ -86,7 +86,7 @@ type History struct {
 	Positions map[chat.MessageID]bool
 }
 
-// A Watcher is told of every row at login, and of each later change once it is durable.
+// A Watcher is told of every row after login, and of each later change once it is durable.
 type Watcher interface {
 	Stored(*Record)
 	Erased(*Record)

@@ -88,7 +88,7 @@ type Index struct {
 	budget *Budget
 	convs  map[chat.ConversationID]List
 	alerts map[chat.MessageID]bool
-	loose  map[chat.MessageID]looseEntry // entries added before Sort; nil afterwards
+	loose  map[chat.MessageID]looseEntry // entries added in loading mode; otherwise nil
 }
 
 type looseEntry struct {
@@ -102,15 +102,39 @@ func New(b *Budget) *Index {
 	return &Index{budget: b, convs: map[chat.ConversationID]List{}, alerts: map[chat.MessageID]bool{}, loose: map[chat.MessageID]looseEntry{}}
 }
 
+// Load returns to loading mode, in which adding many old messages is cheap. Until Sort, queries do
+// not see the added ones.
+func (ix *Index) Load() {
+	if ix.loose == nil {
+		ix.loose = map[chat.MessageID]looseEntry{}
+	}
+}
+
 // Sort ends loading mode and puts the entries in order.
 func (ix *Index) Sort() {
+	added := map[chat.ConversationID]List{}
 	for _, e := range ix.loose {
-		ix.convs[e.conv] = append(ix.convs[e.conv], e.Entry)
+		added[e.conv] = append(added[e.conv], e.Entry)
 	}
-	for _, l := range ix.convs {
+	for conv, l := range added {
 		slices.SortFunc(l, func(a, b *Entry) int { return a.Compare(b.Place) })
+		ix.convs[conv] = ix.convs[conv].merge(l)
 	}
 	ix.loose = nil
+}
+
+// merge inserts sorted entries that l does not have, each run of neighbours at once.
+func (l List) merge(added List) List {
+	for len(added) > 0 {
+		at, _ := l.Find(added[0].Place)
+		run := len(added)
+		if at < len(l) {
+			run, _ = added.Find(l[at].Place)
+		}
+		l = slices.Insert(l, at, added[:run]...)
+		added = added[run:]
+	}
+	return l
 }
 
 // Put adds or replaces a message's entry and text.
@@ -132,13 +156,13 @@ func (ix *Index) Put(conv chat.ConversationID, e Entry, text string) {
 
 // slot finds the entry of a place, or makes it.
 func (ix *Index) slot(conv chat.ConversationID, p Place) *Entry {
-	if ix.loose != nil {
+	i, found := ix.convs[conv].Find(p)
+	if !found && ix.loose != nil {
 		if ix.loose[p.ID].Entry == nil {
 			ix.loose[p.ID] = looseEntry{&Entry{Place: p}, conv}
 		}
 		return ix.loose[p.ID].Entry
 	}
-	i, found := ix.convs[conv].Find(p)
 	if !found {
 		ix.convs[conv] = slices.Insert(ix.convs[conv], i, &Entry{Place: p})
 	}
