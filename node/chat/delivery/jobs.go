@@ -29,6 +29,9 @@ func (j *Jobs) End() {
 	j.running.Wait()
 }
 
+// Go starts a job in a goroutine, unless it is called before Begin or after End.
+func (j *Jobs) Go(do func(ctx context.Context)) { j.run(do) }
+
 // run starts a job in a goroutine. Before Begin and after End, it starts nothing and returns false.
 func (j *Jobs) run(do func(ctx context.Context)) bool {
 	j.mu.Lock()

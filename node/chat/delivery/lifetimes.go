@@ -170,54 +170,53 @@ func (lt *Lifetimes) forgetKeys(r *history.Record) {
 // maxSweep is the number of rows that a sweep handles in one transaction.
 const maxSweep = 200
 
-// Sweep removes up to maxSweep expired rows. When the user's keys are unlocked at login, the
-// caller sets checkAll. Sweep then checks every row, and also removes the rows whose key never
-// became durable.
+// Sweep removes up to maxSweep expired rows. With checkAll, it runs a whole LoginScan instead.
 func (lt *Lifetimes) Sweep(ctx context.Context, checkAll bool) error {
-	if err := lt.stamps.CountNaps(ctx); lt.hist.Closed() {
-		return chat.ErrLocked
-	} else if err != nil && !history.Quiet(err) {
-		lt.Cfg.Log.Warn("chat: messages from before the node was off stay longer", "err", err)
-	}
-	var kept map[chat.MessageID]bool
 	if checkAll {
-		var err error
-		if kept, err = lt.repairLiveRows(ctx); err != nil {
-			return err
-		}
+		return lt.scanAll(ctx)
 	}
-	now := lt.Elapsed()
+	if err := lt.countNaps(ctx); err != nil {
+		return err
+	}
 	t, n := lt.hist.Begin(), 0
 	for p, err := range lt.Cfg.Store.List(history.BucketChat, lt.hist.Key(history.KindExpiry)) {
 		if err != nil {
 			return fmt.Errorf("chat: sweep: %w", err)
 		}
-		minute, id, ok := history.ParseExpiry(p.Key[len(lt.User)+1:])
-		if !ok {
-			return fmt.Errorf("chat: sweep: %w", history.ErrShape)
+		id, due, err := lt.parseExpiry(p.Key)
+		if err != nil {
+			return err
 		}
-		due := int64(minute)*60 <= now
-		if !due && !checkAll {
-			break // the remaining rows expire later
-		}
-		if !due && kept[id] {
-			continue
+		if !due || n == maxSweep {
+			break
 		}
 		if err := lt.sweepOne(t, p.Key, id, due); err != nil {
 			return err
 		}
 		n++
-		if n%maxSweep == 0 {
-			if err := lt.hist.Commit(ctx, t); err != nil {
-				return err
-			}
-			t = lt.hist.Begin()
-			if !checkAll {
-				break
-			}
-		}
 	}
 	return lt.hist.Commit(ctx, t)
+}
+
+// countNaps ages the rows by the node's downtimes. It fails only if that has locked the user.
+func (lt *Lifetimes) countNaps(ctx context.Context) error {
+	err := lt.stamps.CountNaps(ctx)
+	if lt.hist.Closed() {
+		return chat.ErrLocked
+	}
+	if err != nil && !history.Quiet(err) {
+		lt.Cfg.Log.Warn("chat: messages from before the node was off stay longer", "err", err)
+	}
+	return nil
+}
+
+// parseExpiry returns the row that a key of the expiry index names, and whether its time has come.
+func (lt *Lifetimes) parseExpiry(key string) (id chat.MessageID, due bool, err error) {
+	minute, id, ok := history.ParseExpiry(key[len(lt.User)+1:])
+	if !ok {
+		return id, false, fmt.Errorf("chat: sweep: %w", history.ErrShape)
+	}
+	return id, int64(minute)*60 <= lt.Elapsed(), nil
 }
 
 // sweepOne looks at one row of the expiry index.
@@ -249,33 +248,6 @@ func (lt *Lifetimes) repairLiveRow(t *history.Tx, r *history.Record) error {
 		return lt.hist.ShredLeft(t, r.Msg)
 	}
 	return nil
-}
-
-// repairLiveRows calls repairLiveRow for all unexpired rows and returns their IDs. It reads by
-// conversation, which is much faster than by ID.
-func (lt *Lifetimes) repairLiveRows(ctx context.Context) (map[chat.MessageID]bool, error) {
-	kept := map[chat.MessageID]bool{}
-	t := lt.hist.Begin()
-	now := lt.Elapsed()
-	for r, err := range lt.hist.All() {
-		if err != nil {
-			return nil, fmt.Errorf("chat: sweep: %w", err)
-		}
-		if r.Over() <= now {
-			continue
-		}
-		if err := lt.repairLiveRow(t, r); err != nil {
-			return nil, err
-		}
-		kept[r.Msg] = true
-		if len(kept)%maxSweep == 0 {
-			if err := lt.hist.Commit(ctx, t); err != nil {
-				return nil, err
-			}
-			t = lt.hist.Begin()
-		}
-	}
-	return kept, lt.hist.Commit(ctx, t)
 }
 
 // Discard adds the deletion of a message to t, with a tombstone so that it is not shown if it
