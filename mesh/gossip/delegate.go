@@ -44,6 +44,7 @@ var errOldEpoch = errors.New("metadata is older than what we have from the live 
 // NotifyAlive implements memberlist.AliveDelegate: an entry without a valid
 // signature of the node it names goes no further.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
+	d.g.active.note()
 	id, err := identity.ParseNodeID(n.Name)
 	if err != nil {
 		return err
@@ -151,6 +152,7 @@ func (g *Gossip) forgetAddrs(id identity.NodeID, m *member) {
 
 // alive notes what memberlist thinks of a node now.
 func (g *Gossip) alive(n *memberlist.Node, live bool) {
+	g.active.note()
 	id, err := identity.ParseNodeID(n.Name)
 	if err != nil || id == g.self {
 		return

@@ -126,6 +126,7 @@ type Gossip struct {
 	log  *slog.Logger
 
 	locate func(port uint16) place // where we are, replaced by tests
+	active activity                // wakes the gossip rounds
 	look   time.Duration           // between calls of locate
 
 	create func(*memberlist.Config) (*memberlist.Memberlist, error) // replaced by tests
@@ -205,8 +206,9 @@ func New(c Config) (*Gossip, error) {
 		turns: newTurns(c.Profile.RejoinInterval, c.Profile.RejoinMax),
 	}
 	g.former = c.FormerKeys
+	g.active = make(activity, 1)
 	g.locate, g.look, g.create = g.here, watchAddrs, memberlist.Create
-	g.lines = &memberlistLog{log: g.log, now: time.Now, foreign: &g.foreign}
+	g.lines = &memberlistLog{log: g.log, now: time.Now, foreign: &g.foreign, active: g.active}
 	g.atDoor = newDoors(g.log)
 	return g, g.SetKeys(c.SecretKeys)
 }

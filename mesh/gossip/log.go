@@ -18,6 +18,8 @@ type memberlistLog struct {
 	now func() time.Time
 	// foreign, where set, counts what no key opens for good.
 	foreign *foreign
+	// active is told of each line. A line is memberlist's only sign that it has begun to suspect a member.
+	active activity
 
 	mu       sync.Mutex
 	unopened int
@@ -30,6 +32,7 @@ func (l *memberlistLog) logger() *log.Logger { return log.New(l, "", 0) }
 
 // Write implements io.Writer for one line.
 func (l *memberlistLog) Write(line []byte) (int, error) {
+	l.active.note()
 	l.log.Debug(string(bytes.TrimPrefix(bytes.TrimSpace(line), []byte("memberlist: "))))
 	return len(line), nil
 }

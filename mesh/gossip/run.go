@@ -73,6 +73,7 @@ func (g *Gossip) instance(ctx context.Context, epoch uint64, first bool) error {
 		self: g.self, keys: g.keys, allowed: g.allowed, met: g.met, owner: g.owner, heard: g.heard, route: g.route,
 		former: g.formerKeys, links: uint16(g.c.MeshPort), directed: g.directed,
 		foreign: g.lines.countUnopened, atDoor: g.atDoor, permit: g.c.Permit, stalled: func() { g.stalls.Add(1) },
+		active: g.active,
 	}
 	if err := t.listen(g.bind); err != nil {
 		return err
@@ -90,6 +91,11 @@ func (g *Gossip) instance(ctx context.Context, epoch uint64, first bool) error {
 	if err != nil {
 		return fmt.Errorf("memberlist: %v", err)
 	}
+	rctx, endRounds := context.WithCancel(context.WithoutCancel(ctx)) // the goodbye needs a round
+	var rounds sync.WaitGroup
+	rounds.Go(func() { g.active.runRounds(rctx, g.c.Profile.GossipInterval, func() { sendGossip(m) }) })
+	defer rounds.Wait()
+	defer endRounds()
 	if first {
 		close(g.ready)
 	}
@@ -107,6 +113,7 @@ func (g *Gossip) instance(ctx context.Context, epoch uint64, first bool) error {
 func (g *Gossip) memberlistConfig(t *transport, d *delegate) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	g.c.Profile.apply(c)
+	c.GossipInterval = 0 // see runRounds
 	c.Name = g.self.String()
 	c.BindAddr, c.BindPort, c.AdvertisePort = g.bind.Addr().String(), int(t.port), int(t.port)
 	c.Transport = t

@@ -70,6 +70,7 @@ type transport struct {
 	addr     func() (netip.AddrPort, error)                      // to advertise
 	foreign  func()                                              // something came that no key of ours opens; may be nil
 	permit   permits
+	active   activity        // told of each packet
 	stalled  func()          // a dialled stream has timed out; may be nil
 	atDoor   [2]*crowd.Crowd // who sends packets, who opens streams
 	ctx      context.Context // ends dials
@@ -213,6 +214,7 @@ func (t *transport) receive() {
 		}
 		select {
 		case t.packets <- p:
+			t.active.note()
 		case <-t.done:
 			return
 		}
@@ -284,6 +286,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	if t.stopped() {
 		return time.Time{}, errStopped
 	}
+	t.active.note()
 	at, err := t.find(a)
 	if err != nil {
 		return time.Time{}, err
