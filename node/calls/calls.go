@@ -54,6 +54,7 @@ type Calls struct {
 	rtc         *rtc.Server
 	conferences *conference.Manager
 	signals     chan receivedSignal
+	started     chan struct{} // signals that a local user has started a call
 
 	mu      sync.Mutex // held during each step of machine and the handling of its effects
 	machine *media.Calls
@@ -77,6 +78,7 @@ func New(d Deps) *Calls {
 		return nil
 	}
 	c := &Calls{node: d, signals: make(chan receivedSignal, maxQueuedSignals), machine: media.NewCalls(d.Node), topics: map[media.CallID]*callTopic{}, tcpOnly: map[identity.UserID]bool{}}
+	c.started = make(chan struct{}, 1)
 	c.rtc = rtc.New(rtc.Config{
 		Listen: d.Settings.CallsAddr(), ForceTCP: d.Settings.Calls.ForceTCP, Log: d.Log, Connected: c.connected, Gone: c.gone, Tap: tap, Bus: d.Bus,
 	})
@@ -105,20 +107,34 @@ func (c *Calls) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// runMachine feeds received signals and a one-second tick to the state machine.
+// runMachine feeds received signals to the state machine, and a one-second tick while it has a call.
 func (c *Calls) runMachine(ctx context.Context) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
+		var due <-chan time.Time
+		if c.hasCalls() {
+			due = tick.C // a ticker that nobody waits for wakes no thread
+		}
 		select {
+		case <-c.started:
 		case h := <-c.signals:
 			c.step(ctx, func(now time.Time) []media.Effect { return c.handleSignal(now, h) })
-		case <-tick.C:
+		case at := <-due:
+			if time.Since(at) > time.Second {
+				continue // from before the call
+			}
 			c.step(ctx, func(now time.Time) []media.Effect { return append(c.machine.Tick(now), c.enforcePolicies(now)...) })
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+func (c *Calls) hasCalls() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.machine.Len() > 0
 }
 
 // Hear queues a call signal that user received from peer. It does not block.
@@ -265,6 +281,10 @@ func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Con
 	defer c.mu.Unlock()
 	now := time.Now()
 	e, err := c.machine.Start(now, user, in, id, commit, random)
+	select {
+	case c.started <- struct{}{}:
+	default:
+	}
 	if err != nil {
 		return Call{}, err
 	}

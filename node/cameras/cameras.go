@@ -60,7 +60,8 @@ type Deps struct {
 // Cameras manages the cameras of one node. A nil *Cameras stands for a node on which cameras are
 // disabled.
 type Cameras struct {
-	node Deps
+	watched chan struct{} // signals a new watcher
+	node    Deps
 
 	mu       sync.Mutex
 	known    map[string]hashes // nil until the file is read
@@ -83,7 +84,7 @@ func New(enabled bool, d Deps) *Cameras {
 	if !enabled || d.Forwarder == nil {
 		return nil
 	}
-	return &Cameras{node: d}
+	return &Cameras{node: d, watched: make(chan struct{}, 1)}
 }
 
 // Check returns an error unless raw is a valid camera list.

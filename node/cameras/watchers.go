@@ -38,6 +38,10 @@ func (c *Cameras) Show(ctx context.Context, user identity.UserID, name string, o
 			return err
 		}
 		c.watchers = append(c.watchers, w)
+		select {
+		case c.watched <- struct{}{}:
+		default:
+		}
 		open := 0
 		for _, w := range slices.Backward(c.watchers) {
 			if w.user == user && c.node.Forwarder.HasSession(w.camera, w.id) {
@@ -61,9 +65,13 @@ func (c *Cameras) Run(ctx context.Context) error {
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	var due <-chan time.Time // nil while nobody watches
 	for {
 		select {
-		case <-tick.C:
+		case <-c.watched:
+			due = tick.C
+			continue
+		case <-due:
 		case <-ctx.Done():
 			return nil
 		}
@@ -74,6 +82,9 @@ func (c *Cameras) Run(ctx context.Context) error {
 			}
 			return !c.node.Forwarder.HasSession(w.camera, w.id)
 		})
+		if len(c.watchers) == 0 {
+			due = nil
+		}
 		c.mu.Unlock()
 	}
 }
