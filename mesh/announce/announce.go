@@ -62,6 +62,9 @@ const Port = 7410
 // interfacePoll is the interval at which the interfaces are checked for changes.
 const interfacePoll = 5 * time.Second
 
+// timerSlack is how much sooner than its interval a check may follow one whose timer fired late.
+const timerSlack = 20 * time.Millisecond
+
 // limits bounds the rate of packets that are decrypted. Each costs a few microseconds per key.
 var limits = crowd.Limits{
 	Stranger: crowd.Rate{Burst: 32, Every: 100 * time.Millisecond},
@@ -90,6 +93,9 @@ type Config struct {
 	Found func(Found)
 	// Clone, if set, is called when another machine on a LAN uses this node's identity.
 	Clone func()
+	// Align, if set, may shorten the pause between two checks, so that they share a wake-up of the
+	// processor with other work. It does not move scheduled announcements.
+	Align func(time.Duration) time.Duration
 	Log   *slog.Logger
 }
 
@@ -151,11 +157,15 @@ func (a *Announcer) Run(ctx context.Context) error {
 			return nil
 		}
 		now := time.Now()
-		if now.Sub(lastPoll) >= interfacePoll {
+		if now.Sub(lastPoll) >= interfacePoll-timerSlack {
 			lastPoll = now
 			a.pollInterfaces(now)
 		}
-		timer.Reset(min(lookTime, a.announceIfDue(now)))
+		untilDue, pause := a.announceIfDue(now), lookTime
+		if a.c.Align != nil {
+			pause = a.c.Align(pause)
+		}
+		timer.Reset(min(pause, untilDue))
 	}
 }
 

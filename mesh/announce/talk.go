@@ -76,7 +76,7 @@ func (t *talker) begin(now time.Time) {
 
 // due reports whether it is time to announce and, if so, schedules the next announcement.
 func (t *talker) due(now time.Time) bool {
-	if now.Before(t.next) && now.Sub(t.looked) < lookTime {
+	if now.Before(t.next) && now.Sub(t.looked) < lookTime-timerSlack {
 		return false
 	}
 	around := t.around()

@@ -30,6 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 	"outrider/offline/roster"
 )
 
@@ -116,7 +117,7 @@ func (c *Clock) AwaitCorroborated(ctx context.Context, changed func() <-chan str
 }
 
 func (c *Clock) await(ctx context.Context, changed func() <-chan struct{}, isReady func() bool) bool {
-	tick := time.NewTicker(c.pollInterval)
+	tick := time.NewTimer(sleep.Aligned(c.pollInterval))
 	defer tick.Stop()
 	for {
 		rosterChanged := changed()
@@ -129,6 +130,7 @@ func (c *Clock) await(ctx context.Context, changed func() <-chan struct{}, isRea
 			return false
 		case <-rosterChanged:
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(c.pollInterval))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/store"
 	"outrider/store/keep"
 )
@@ -80,13 +81,14 @@ func (w *Watch) Missing() uint64 {
 // disk. It returns an error if the data directory was replaced, because anything written to the
 // old one would be lost.
 func (w *Watch) Run(ctx context.Context) error {
-	tick := time.NewTicker(checkInterval)
+	tick := time.NewTimer(sleep.Aligned(checkInterval))
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(checkInterval))
 		}
 		if err := w.d.Present(); errors.Is(err, home.ErrReplaced) {
 			return fmt.Errorf("%w; restart the node to use the one that is there now", err)

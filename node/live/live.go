@@ -18,6 +18,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/config"
 	"outrider/node/internal/apierr"
+	"outrider/node/internal/sleep"
 	"outrider/node/position"
 )
 
@@ -89,7 +90,11 @@ func (w *Shares) send(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		due.Reset(w.share(ctx))
+		next := w.share(ctx)
+		if next == liveTick { // no share is due sooner
+			next = sleep.Aligned(next)
+		}
+		due.Reset(next)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/here"
 	"outrider/mesh/identity"
 	"outrider/node/config"
+	"outrider/node/internal/sleep"
 )
 
 // Announce opens the sockets for LAN discovery, on which this node announces itself and hears
@@ -25,7 +26,7 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 	listens := announcedListeners(c)
 	a, err := announce.Open(announce.Config{
 		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: announceInterval(c.LinkClass()),
-		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn,
+		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn, Align: sleep.Aligned,
 		Keys: near.allKeys, Known: near.member, Around: near.memberCount, Found: near.announced, Log: log,
 		Clone: func() {
 			if !near.cloned.Swap(true) {

@@ -62,6 +62,7 @@ type dialer struct {
 	covered   func() bool                   // a broadcast channel has neighbours; may be nil
 
 	kick     chan struct{}
+	restless chan struct{} // see endRest
 	expected atomic.Pointer[map[identity.NodeID]bool]
 
 	mu      sync.Mutex
@@ -118,6 +119,7 @@ func (d *dialer) begin() {
 		d.near = NewNear()
 	}
 	d.kick = make(chan struct{}, 1)
+	d.restless = make(chan struct{}, 1)
 	d.peers, d.open, d.wanted = map[identity.NodeID]*attempt{}, map[identity.NodeID]*standing{}, map[identity.NodeID]time.Time{}
 }
 
@@ -135,7 +137,7 @@ func idleContact(c cla.Class) time.Duration {
 func (d *dialer) run(ctx context.Context) error {
 	var dials sync.WaitGroup
 	defer dials.Wait()
-	tick := time.NewTicker(retryFirst / 2)
+	tick := newRestingTicker()
 	defer tick.Stop()
 	for {
 		around, links := d.choose()
@@ -144,14 +146,17 @@ func (d *dialer) run(ctx context.Context) error {
 				dials.Go(func() { d.try(ctx, nb) })
 			}
 		}
-		for _, nb := range d.search(around) {
+		strays := d.search(around)
+		for _, nb := range strays {
 			if ctx, ok := d.due(ctx, nb, true); ok {
 				dials.Go(func() { d.try(ctx, nb) })
 			}
 		}
+		tick.restUntil(d.restUntil(append(links, strays...)))
 		for wait := true; wait; {
 			var soon <-chan time.Time
 			if d.owes() {
+				tick.resume()
 				soon = time.After(lookSoon)
 			}
 			select {
@@ -169,7 +174,10 @@ func (d *dialer) run(ctx context.Context) error {
 				d.hear()
 			case <-soon:
 				wait = false
+			case <-d.restless:
+				tick.resume()
 			case <-tick.C:
+				tick.fired()
 				wait = false
 				d.letGo()
 			}
@@ -362,6 +370,7 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 	a := d.peers[nb.ID]
 	a.stop()
 	a.busy = false
+	d.endRest()
 	switch {
 	case err == nil:
 		a.pause, a.fails, a.rest = retryFirst, 0, time.Time{}
@@ -453,6 +462,7 @@ func (d *dialer) forgive(all bool) (apart bool) {
 		if !all && a.fails > 0 && (now.Before(a.rest) || a.atEarliestRetry()) {
 			if a.rest.Before(a.next) {
 				a.next = a.rest
+				d.endRest()
 			}
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/crowd"
 	"outrider/node/internal/radio"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -20,7 +21,7 @@ func (r *Reach) followModes(ctx context.Context) error {
 	radios := r.d.Near.radios
 	defer r.live.dials.Wait()
 	defer r.channels.follow(ctx, nil)
-	tick := time.NewTicker(reviewInterval)
+	tick := time.NewTimer(sleep.Aligned(reviewInterval))
 	defer tick.Stop()
 	modes := modeWatch{}
 	for {
@@ -41,6 +42,7 @@ func (r *Reach) followModes(ctx context.Context) error {
 		case <-r.channels.changed:
 		case <-r.live.changed:
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(reviewInterval))
 		case <-ctx.Done():
 			return nil
 		}

@@ -50,6 +50,7 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 			delete(d.open, l.Peer())
 		}
 		a := d.attempt(l.Peer())
+		d.endRest()
 		a.brief++
 		if time.Since(s.since) >= briefLink {
 			a.brief = 0
@@ -73,6 +74,7 @@ func (d *dialer) review(keepLink func(*standing) bool, pathOpen func(addr string
 		if !keepLink(s) {
 			_ = s.link.Close()
 			d.attempt(id).next, d.told = time.Time{}, true
+			d.endRest()
 		}
 	}
 	for _, a := range d.peers {
@@ -91,6 +93,7 @@ func (d *dialer) unfinished(peer identity.NodeID) {
 	a.cut = d.open[peer] != nil
 	if soon := time.Now().Add(retryFirst << min(a.brief, 6)); soon.Before(a.next) {
 		a.next = soon
+		d.endRest()
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"outrider/node/api/devices"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/sleep"
 )
 
 var _ devices.Bridge = (*Bridge)(nil)
@@ -124,11 +125,12 @@ const watchTime = time.Second
 
 // watch disconnects users for whom the bridge may no longer act.
 func (b *Bridge) watch(ctx context.Context) {
-	tick := time.NewTicker(watchTime)
+	tick := time.NewTimer(sleep.Aligned(watchTime))
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(watchTime))
 		case <-ctx.Done():
 			return
 		}

@@ -20,6 +20,7 @@ import (
 	"outrider/node/chat/internal/standing"
 	"outrider/node/chat/search"
 	"outrider/node/chat/users/internal/airtime"
+	"outrider/node/internal/sleep"
 	"outrider/offline/typed"
 )
 
@@ -112,7 +113,7 @@ func (s *Service) Run(ctx context.Context) error {
 	for _, u := range early {
 		u.resume(ctx)
 	}
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTimer(sleep.Aligned(time.Second))
 	defer tick.Stop()
 	changed, policy, archived := s.cfg.Roster.Changed(), s.cfg.Policies.Changed(), s.archiveNews()
 	var endedAt time.Time
@@ -149,6 +150,7 @@ func (s *Service) Run(ctx context.Context) error {
 				u.archiveChanged(ctx)
 			}
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(time.Second))
 			s.formers.Look(ctx)
 			for _, u := range s.unlocked() {
 				u.tick(ctx)

@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -132,7 +134,7 @@ func Open(c Config) *Radios {
 func (r *Radios) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	tick := time.NewTicker(scanInterval)
+	tick := time.NewTimer(sleep.Aligned(scanInterval))
 	defer tick.Stop()
 	for {
 		for _, s := range r.all() {
@@ -144,6 +146,7 @@ func (r *Radios) Run(ctx context.Context) error {
 		}
 		select {
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(scanInterval))
 			r.remember()
 			r.scan()
 			if time.Since(r.routesRead) >= routeInterval {

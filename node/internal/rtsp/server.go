@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"outrider/media/rtc"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -82,11 +83,12 @@ func Serve(ctx context.Context, cfg Config) error {
 	failed := make(chan error, 1)
 	s.jobs.Go(func() { failed <- s.lib.Wait() })
 	defer s.close()
-	tick := time.NewTicker(reviewPeriod)
+	tick := time.NewTimer(sleep.Aligned(reviewPeriod))
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(reviewPeriod))
 			s.checkLogins()
 			s.checkRates()
 		case err := <-failed:

@@ -1,4 +1,5 @@
-// Package sleep provides a delay that a context can interrupt.
+// Package sleep provides a delay that a context can interrupt, and aligns periodic work so that
+// an idle node wakes rarely.
 package sleep
 
 import (
