@@ -13,6 +13,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
+	"outrider/node/internal/sleep"
 	"outrider/offline/roster"
 )
 
@@ -168,7 +169,7 @@ func (o *Office) Run(ctx context.Context) error {
 			case <-ctx.Done():
 			case <-o.wake:
 				continue
-			case <-time.After(o.Pause):
+			case <-time.After(sleep.Aligned(o.Pause)):
 			}
 		}
 		if done != (Done{}) {
@@ -183,7 +184,7 @@ func (o *Office) Run(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-o.wake:
-		case <-time.After(interval):
+		case <-time.After(sleep.Aligned(interval)):
 		}
 	}
 }
