@@ -16,6 +16,9 @@ func (tl *timeline) Arrivals(ctx context.Context, after uint64, limit int) (out 
 	if err := checkLimit(limit); err != nil {
 		return nil, 0, err
 	}
+	if err := tl.finder.indexer.needArrivals(ctx, after); err != nil {
+		return nil, 0, err
+	}
 	err = tl.finder.step(ctx, func() error {
 		next = tl.recs.LastArrival()
 		if next <= after {

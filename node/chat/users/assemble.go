@@ -30,6 +30,7 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms,
 		presence: u.parts.Presence, index: u.index, fileWaits: u.parts.FileWaits,
 	}
+	u.indexer = &indexer{base: u.base, index: ix, screens: u.parts.Screens, jobs: s.jobs}
 	s.assembleRequests(u, key)
 	u.talk = s.assembleTalk(u)
 	return u
@@ -56,6 +57,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 	u.finder = &finder{
 		base: u.base, stamps: p.Stamps, marks: p.Marks, receipts: p.Receipts, rules: p.Rules, screens: p.Screens,
 		lifetimes: p.Lifetimes, outbox: p.Outbox, views: u.views, index: u.index, messages: u.messages, sender: u.sender,
+		indexer: u.indexer,
 	}
 	u.fetches = &fetches{base: u.base, marks: p.Marks, receipts: p.Receipts, finder: u.finder}
 	u.obligations = &obligations{
@@ -97,7 +99,7 @@ func (s *Service) assembleTalk(u *Session) *talkParts {
 			base: u.base, people: p.People, marks: p.Marks, screens: p.Screens, shares: p.Shares, inbox: p.Inbox,
 			views: u.views, messages: u.messages,
 		},
-		tracker: &tracker{base: u.base, marks: p.Marks, views: u.views},
+		tracker: &tracker{base: u.base, marks: p.Marks, views: u.views, indexer: u.indexer},
 		items:   &sharedItems{base: u.base, rooms: p.Rooms, remarks: p.Remarks, items: p.Items, rules: p.Rules, outbox: p.Outbox},
 		saved: &savedFiles{
 			base: u.base, drawers: p.Drawers, rules: p.Rules, files: p.Files, lifetimes: p.Lifetimes, pins: s.pins,

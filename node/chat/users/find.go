@@ -39,6 +39,7 @@ type finder struct {
 	outbox    *delivery.Outbox
 	views     *views
 	index     *index
+	indexer   *indexer
 	messages  *messages
 	sender    *sender
 }
@@ -60,6 +61,9 @@ func (f *finder) checkListed(conv chat.ConversationID) error {
 }
 
 func (f *finder) convOf(ctx context.Context, c identity.Conversation) (conv chat.ConversationID, err error) {
+	if err := f.indexer.needLastMessages(ctx); err != nil {
+		return conv, err
+	}
 	err = f.step(ctx, func() error {
 		conv = f.hist.ConvOf(c)
 		return f.checkListed(conv)
@@ -79,6 +83,9 @@ func (f *finder) shown(id chat.MessageID) (*history.Record, error) {
 // eachEntry calls the function for a conversation's index entries in order. It releases the
 // lock between batches.
 func (f *finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func(*search.Entry)) (err error) {
+	if err := f.indexer.needConversation(ctx, conv); err != nil {
+		return err
+	}
 	var at search.Place
 	for more := true; more && err == nil; {
 		err = f.step(ctx, func() error {
@@ -166,6 +173,9 @@ func checkLimit(limit int) error {
 }
 
 func (f *finder) Conversation(ctx context.Context, c identity.Conversation) (row chat.Conversation, err error) {
+	if err := f.indexer.needLastMessages(ctx); err != nil {
+		return row, err
+	}
 	err = f.step(ctx, func() error {
 		conv := f.hist.ConvOf(c)
 		if err := f.checkListed(conv); err != nil {
@@ -186,18 +196,55 @@ func (f *finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Wh
 			return out, err
 		}
 	}
+	if err := f.indexer.needTail(ctx, conv, func(tail search.List) bool { return f.covers(conv, tail, w) }); err != nil {
+		return out, err
+	}
+	out, short, err := f.windowOfTail(ctx, conv, w)
+	if err != nil || !short {
+		return out, err
+	}
+	if err := f.indexer.needConversation(ctx, conv); err != nil {
+		return out, err
+	}
+	out, _, err = f.windowOfTail(ctx, conv, w)
+	return out, err
+}
+
+// covers reports whether a window lies within the newest entries of a conversation, provided that
+// their messages can all be shown.
+func (f *finder) covers(conv chat.ConversationID, tail search.List, w chat.Where) bool {
+	c := f.hist.Convs[conv]
+	if c == nil || !w.At.IsZero() || w.Unread && countUnread(tail) < c.Unread {
+		return false
+	}
+	cut, err := f.splitIndex(conv, tail, w)
+	return err != nil || cut > w.Limit // windowOfTail reports the error
+}
+
+func countUnread(l search.List) (n int) {
+	for _, e := range l {
+		if e.Unread {
+			n++
+		}
+	}
+	return n
+}
+
+// windowOfTail reads a window from the entries indexed so far. It is short if it has used them up.
+func (f *finder) windowOfTail(ctx context.Context, conv chat.ConversationID, w chat.Where) (out chat.Window, short bool, err error) {
 	err = f.step(ctx, func() error {
 		if err := f.checkListed(conv); err != nil {
 			return err
 		}
-		out, err = f.window(conv, w)
+		tail, more := f.indexer.tail(conv)
+		out, err = f.window(conv, tail, w)
+		short = more && !out.Older
 		return err
 	})
-	return out, err
+	return out, short, err
 }
 
-func (f *finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
-	l := f.index.Of(conv)
+func (f *finder) window(conv chat.ConversationID, l search.List, w chat.Where) (out chat.Window, err error) {
 	cut, err := f.splitIndex(conv, l, w)
 	if err != nil {
 		return out, err
@@ -275,6 +322,9 @@ func (f *finder) walk(l search.List, i, step, n int) (out []chat.Message, next i
 }
 
 func (f *finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
+	if err := f.indexer.needAll(ctx); err != nil {
+		return nil, err
+	}
 	var ids []chat.MessageID
 	if err := f.step(ctx, func() error { ids = f.index.Alerts(); return nil }); err != nil {
 		return nil, err
@@ -394,6 +444,9 @@ func (f *finder) Search(ctx context.Context, s chat.Search) (found []chat.Messag
 
 // hits are the messages that may match, the newest first.
 func (f *finder) hits(ctx context.Context, s chat.Search, q search.Query) (hits []hit, err error) {
+	if err := f.indexer.needAll(ctx); err != nil {
+		return nil, err
+	}
 	var before hit
 	if s.Before != "" {
 		if before, err = parseHit(s.Before); err != nil {

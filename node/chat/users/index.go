@@ -9,8 +9,8 @@ import (
 	"outrider/node/chat/search"
 )
 
-// An index keeps a user's in-memory search index in step with the stored messages. The expiry
-// sweep at login fills it, since that decrypts every row anyway.
+// An index keeps a user's in-memory search index in step with the stored messages. The indexer
+// fills it after login.
 type index struct {
 	*search.Index
 	stamps *history.Stamps
@@ -42,21 +42,6 @@ func (ix *index) Stored(r *history.Record) {
 func (ix *index) Erased(r *history.Record) {
 	ix.open.drop(r.Msg)
 	ix.Drop(r.Conv, placeOf(r))
-}
-
-// load finishes building the index. If the login sweep did not complete, it reads all rows itself.
-func (ix *index) load(h *history.History, swept bool) error {
-	if !swept {
-		for r, err := range h.All() {
-			if err != nil {
-				return err
-			}
-			ix.Stored(r)
-		}
-	}
-	ix.Sort()
-	ix.dated, ix.loadedBase = map[chat.ConversationID]time.Time{}, clockBase(h.Cfg.Clock)
-	return nil
 }
 
 // clockBase returns wall time minus elapsed time, which changes only when the clock is set.

@@ -44,6 +44,9 @@ type obligations struct {
 // OpenMessages lists the user's open messages in no particular order. An order and its
 // repetitions count once.
 func (ob *obligations) OpenMessages(ctx context.Context) ([]OpenMessage, error) {
+	if err := ob.finder.indexer.needAll(ctx); err != nil {
+		return nil, err
+	}
 	var ids []chat.MessageID
 	err := ob.locked(func() error {
 		ids = slices.Collect(maps.Keys(ob.open.messages))
@@ -189,6 +192,9 @@ func (ob *obligations) changeReminder(ctx context.Context, id chat.MessageID, ch
 // PersonalItems lists the personal items of all spaces, including deleted ones, by ascending
 // version. Unlike Items.List, it does not read the other objects of the map.
 func (ob *obligations) PersonalItems() (out []chat.Item, err error) {
+	if err := ob.finder.indexer.needAll(context.Background()); err != nil {
+		return nil, err
+	}
 	err = ob.locked(func() error {
 		listed := map[itemName]bool{}
 		for _, name := range ob.open.personal {

@@ -7,7 +7,7 @@ import (
 )
 
 // openRows indexes the rows that may be obligations, so that listing them reads no other rows.
-// It is in memory only, and is filled at login with the search index. The zero value is empty.
+// It is in memory only, and is filled after login with the search index. The zero value is empty.
 type openRows struct {
 	messages map[chat.MessageID]bool
 	personal map[chat.MessageID]itemName // versions of personal items, such as emergencies

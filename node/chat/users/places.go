@@ -23,6 +23,9 @@ const (
 // Of a live share it returns only the latest. The first call scans a day's messages; later
 // calls read only the positions.
 func (tl *timeline) Places(ctx context.Context) ([]chat.Message, error) {
+	if err := tl.finder.indexer.needAll(ctx); err != nil {
+		return nil, err
+	}
 	if err := tl.lock(); err != nil {
 		return nil, err
 	}

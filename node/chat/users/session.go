@@ -50,6 +50,7 @@ type Session struct {
 	parts    delivery.Parts
 	views    *views
 	index    *index
+	indexer  *indexer
 	pins     *delivery.Pins
 	banner   *banner
 	schedule schedule
@@ -117,8 +118,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 	if err := s.parts.Rooms.Load(keys.Chain); err != nil {
 		return err
 	}
-	err = s.parts.Lifetimes.Sweep(ctx, true)
-	if err := errors.Join(s.unlessFull(err), s.index.load(s.parts.Hist, err == nil)); err != nil {
+	if err := s.indexer.begin(ctx, s.parts.Lifetimes, s.parts.Recs.LastArrival()); err != nil {
 		return err
 	}
 	return errors.Join(s.parts.Undelivered.Load(), s.parts.Epochs.LoadWraps(), s.parts.Receipts.Load(), s.parts.Copies.Open(),
@@ -152,6 +152,7 @@ func (s *Session) resume(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
 	s.runSteps(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
+	s.indexer.continueInBackground()
 	s.parts.FileWaits.Resume()
 	for id := range s.parts.Undelivered.Ids {
 		if s.parts.Hist.Closed() || ctx.Err() != nil {

@@ -27,7 +27,10 @@ type timeline struct {
 }
 
 // Conversations lists all conversations: the pinned ones, then the others, each the newest first.
-func (tl *timeline) Conversations(context.Context) ([]chat.Conversation, error) {
+func (tl *timeline) Conversations(ctx context.Context) ([]chat.Conversation, error) {
+	if err := tl.finder.indexer.needLastMessages(ctx); err != nil {
+		return nil, err
+	}
 	if err := tl.lock(); err != nil {
 		return nil, err
 	}

@@ -19,13 +19,17 @@ import (
 // A tracker reads the tracks of live positions.
 type tracker struct {
 	base
-	marks *talk.Marks
-	views *views
+	marks   *talk.Marks
+	views   *views
+	indexer *indexer
 }
 
 // Tracks implements chat.Tracker. If a device shares its position in several conversations, the
 // track with the newest position is used, and among those the longest.
 func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Track, error) {
+	if err := tr.indexer.needAll(ctx); err != nil {
+		return nil, err
+	}
 	if err := tr.lock(); err != nil {
 		return nil, err
 	}
