@@ -146,7 +146,7 @@ func assess(report backup.Report) (*salvage, error) {
 		return nil, fmt.Errorf("board: %w: %w", ErrNodeKeyLost, report.Err())
 	}
 	s := &salvage{damage: Damage{Cut: report.Cut, BadBytes: report.BadBytes, Lost: []Loss{}, Unnamed: report.Unnamed}}
-	indexLost := report.UnnamedEssential > 0 || slices.ContainsFunc(report.Files, func(f backup.File) bool { return f.Missing > 0 && inIndex(f.Name) })
+	indexLost := report.UnnamedEssential > 0 || slices.ContainsFunc(report.Files, func(f backup.File) bool { return f.Missing > 0 && within(f.Name, indexDir) })
 	for _, f := range report.Files {
 		lost := f.Missing
 		if indexLost && inIndex(f.Name) {
@@ -182,7 +182,7 @@ func (s *salvage) salvageFile(f backup.File, twinIsWhole bool) (lost int64) {
 		return f.Missing
 	case pages && twinIsWhole: // the vault repairs one from the other
 		return 0
-	case pages, within(name, payloadDir):
+	case pages, name == journalFile, within(name, payloadDir):
 		return f.Missing
 	}
 	s.drop = append(s.drop, f.Name)
