@@ -418,6 +418,7 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 	for _, r := range o.T.Rows {
 		if r.Gone { // recalled within the batch in which it arrived
 			ib.lifetimes.forgetKeys(r)
+			ib.hist.Writer.Checkpoint() // the vault's files still have the chain key that opens it
 		}
 	}
 	for _, r := range o.visible {

@@ -46,6 +46,7 @@ type incoming struct {
 func (ic *incoming) Lacks(r *history.Record) (bool, error) {
 	ref := envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}
 	if ic.recalls.copyRecalled(ref, r.From) || ic.lifetimes.Ending(r) != EndsLater || ic.marks.Deleted(r.To(), r.Name()) {
+		ic.hist.Writer.Checkpoint() // the vault's files still have the chain key that opens it
 		return false, nil
 	}
 	if old, err := ic.hist.Known(r.From, uint64(r.SentMS)); old != nil || err != nil {
