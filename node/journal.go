@@ -11,11 +11,11 @@ import (
 // journalRetry is the pause between attempts to start the store's journal.
 const journalRetry = 10 * time.Second
 
-// startJournal starts the store's journal unless an update is on trial, and reports whether it
-// runs. A trial can end with a crash and a rollback to a release that cannot read the journal.
+// startJournal starts the store's journal unless an update is on trial or has just crashed, and
+// reports whether it runs. Either can end with a rollback to a release that cannot read the journal.
 func (n *member) startJournal() bool {
 	state, _ := boot.Load(n.home.Place()) // without a readable state there is no rollback either
-	if state.Trial != nil {
+	if state.Trial != nil || boot.Unstable(n.home.Dir()) {
 		return false
 	}
 	err := n.store.StartJournal()

@@ -50,6 +50,10 @@ func (g *Guard) failedStarts() int {
 	return max(0, s.Count)
 }
 
+// Unstable reports whether the start before the current one has failed, and the node has not yet
+// run long enough to rule out a fallback.
+func Unstable(dir string) bool { return (&Guard{Dir: dir}).failedStarts() > 1 }
+
 func (g *Guard) saveStarts(s starts) {
 	raw, err := json.Marshal(s)
 	if s.Count == 0 {

@@ -267,6 +267,8 @@ func (v *loggedVault) Close() (err error) {
 	v.mu.Unlock()
 	if logging {
 		err = v.rewrite(false)
+		v.store.Require() // entries that outlast a power cut would prevent a rollback
+		err = errors.Join(err, v.store.Barrier()())
 	}
 	v.writing <- struct{}{}
 	defer func() { <-v.writing }()
