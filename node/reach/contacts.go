@@ -308,7 +308,7 @@ func (c *contacts) markOpenDirty() {
 func (c *contacts) save(ctx context.Context) {
 	ops, written, err := c.pending()
 	if err == nil && len(ops) > 0 && c.store != nil {
-		err = c.store.Commit(ctx, ops...)
+		err = c.store.Stage(ctx, ops...) // shares the sync of the other periodic saves
 	}
 	if err == nil {
 		return
