@@ -8,20 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// releaseProgram unmaps the pages of the program's file, most of which only start-up has
-// touched. They stay in the page cache until the kernel needs the memory, and return on use.
-func releaseProgram() {
-	program, err := os.Readlink("/proc/self/exe")
-	if err != nil {
-		return
-	}
-	for _, m := range fileMappings() {
-		if m.path == program {
-			_, _, _ = unix.Syscall(unix.SYS_MADVISE, m.start, m.end-m.start, unix.MADV_DONTNEED) // only advice
-		}
-	}
-}
-
 // UnlockFiles exempts mapped files from mlockall. They never go to swap, and the program
 // alone would pin 50 MB.
 func UnlockFiles() {
@@ -35,7 +21,7 @@ type mapping struct {
 	path       string
 }
 
-// fileMappings lists those without private data, which would be lost with its page. Even a
+// fileMappings lists those without private data, which must not reach swap. Even a
 // read-only mapping can have some: relocations, or a debugger's breakpoints.
 func fileMappings() (out []mapping) {
 	raw, _ := os.ReadFile("/proc/self/smaps") // without it nothing is done

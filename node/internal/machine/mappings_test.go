@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Releasing such a mapping would lose its data, and unlocking it would expose that to swap.
+// Unlocking such a mapping would expose its data to swap.
 func TestMappingsWithPrivateDataAreLeftAlone(t *testing.T) {
 	check := func(err error) {
 		if t.Helper(); err != nil {

@@ -9,15 +9,12 @@ import (
 	"outrider/node/internal/sleep"
 )
 
-const (
-	settled   = 7 * time.Second // start-up, and the garbage collection after it, are usually over
-	idleBytes = 8 << 20         // allocated in a minute
-)
+// idleBytes is the most that a node allocates in a minute that counts as idle.
+const idleBytes = 8 << 20
 
-// Trim gives memory back until ctx ends: the program's pages once after start-up, and the
-// garbage of each idle minute. The runtime alone would let an idle heap grow by half.
+// Trim returns the garbage of each idle minute to the system, until ctx ends. The runtime alone
+// would let an idle heap grow by half.
 func Trim(ctx context.Context) {
-	defer time.AfterFunc(settled, releaseProgram).Stop()
 	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	for before, first := uint64(0), true; ; before, first = allocated[0].Value.Uint64(), false {
 		if !sleep.For(ctx, time.Minute) {
