@@ -88,7 +88,10 @@ func Routes(f Fleet) (t httpd.Table) {
 	t.Handle("POST /v1/updates", httpd.Admins, order(f.Offer)).Describe(httpd.Doc{
 		Summary: "Offer an update", Request: wire.NodesCall{}, Response: wire.Nodes{},
 		Text: "Signs and distributes uploaded binaries. Takes `version`, `way`, and in `programs` the SHA-256 of one binary for " +
-			"each architecture. A file that is not a complete Outrider binary of `version` is refused with 400.",
+			"each architecture. A file that is not a complete Outrider binary of `version` is refused with 400. The node " +
+			"makes deltas from its own binary, from the previous package, and from up to 8 uploaded earlier binaries whose " +
+			"SHA-256 are in `from`. It lists them as `deltas`, and a program as `held` until a node needs it whole. With " +
+			"`whole` or the way `only-by-stick` it makes none.",
 	})
 	t.Handle("POST /v1/updates/start", httpd.Admins, order(f.Start)).Describe(httpd.Doc{
 		Summary: "Start a rollout", Request: wire.NodesCall{}, Response: wire.Nodes{},
@@ -100,7 +103,7 @@ func Routes(f Fleet) (t httpd.Table) {
 	t.Handle("POST /v1/updates/programs", httpd.Admins, upload).Describe(httpd.Doc{
 		Summary: "Upload a binary", Request: httpd.Binary, Response: wire.Program{},
 		Text: "The body is one binary of at most 256 MiB. No password is needed. Returns the program as `GET /v1/nodes` lists " +
-			"it. The node keeps the last 8 until it stops.",
+			"it, and its `version`. The node keeps the last 16 until it stops.",
 	})
 	if s, ok := f.(safeguards); ok {
 		t.Handle("POST /v1/updates/undo", httpd.Admins, order(s.Undo)).Describe(httpd.Doc{

@@ -64,6 +64,15 @@ type Update struct {
 	Signed   Time      `json:"signed"`
 	Programs []Program `json:"programs"`
 	State    string    `json:"state"` // waiting, running, halted, stopped, done, unapproved, undoing, undone
+
+	Deltas []Delta `json:"deltas,omitempty"`
+}
+
+// A Delta is what nodes that run the version From download in place of the whole binary.
+type Delta struct {
+	Arch   string `json:"arch"`
+	From   string `json:"from"`
+	Packed int64  `json:"packed_bytes"`
 }
 
 // A Program is the binary for one architecture.
@@ -72,6 +81,9 @@ type Program struct {
 	SHA256 string `json:"sha256"`
 	Size   int64  `json:"size"`
 	Packed int64  `json:"packed_bytes"` // compressed size, as it is transferred
+
+	Version string `json:"version,omitempty"` // only in the response to an upload
+	Held    bool   `json:"held,omitempty"`    // only at the signing node: no node has needed more than a delta
 }
 
 // A Pulse is the response of GET /v1/nodes/pulse. During the trial period of an update, the
@@ -92,6 +104,8 @@ type NodesCall struct {
 	Reset         []string          `json:"reset,omitempty"`
 	Version       string            `json:"version,omitempty"`
 	Programs      []string          `json:"programs,omitempty"` // by SHA-256
+	From          []string          `json:"from,omitempty"`     // earlier binaries to make deltas from, by SHA-256
+	Whole         bool              `json:"whole,omitempty"`    // make no deltas
 	Way           string            `json:"way,omitempty"`      // links that the package may use, as Steering.Way
 	Nodes         []string          `json:"nodes,omitempty"`
 	Signatures    int               `json:"signatures,omitempty"`
