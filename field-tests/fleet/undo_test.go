@@ -89,6 +89,7 @@ func TestBinariesAreCheckedBeforeSigning(t *testing.T) {
 	u.refuses("truncated", "update", "add", newer, small+".cut")
 	u.refuses("no node has the architecture", "update", "add", newer, small+".riscv")
 	u.refuses("is version "+newer, "update", "add", newest, small)
+	u.refuses("not an earlier version", "update", "add", newer, small, "--from", small)
 	u.refuses("has no version", "update", "add", newer, notetest.Binary(t, "dev"))
 	u.refuses("update undo", "update", "add", older, notetest.Binary(t, older))
 	u.refuses("switch the lock off", "node", "set", u.id(u.alpha), "page.lock_after=0")

@@ -30,7 +30,7 @@ func reportBytes(tb testing.TB) int {
 	r := note.Report{
 		Number: uint64(now), Clock: now, Version: "0.12.3", Arch: "arm64", Name: "vehicle 312", UptimeS: 1e6, FreeMB: 20000, StorePercent: 40,
 		ClockSource: "kernel", Power: "battery", Battery: new(uint8(64)), Findings: []note.Finding{{ID: "disk-slow"}, {ID: "cpu-no-aes"}},
-		Update: note.Outcome{Order: uint64(now), State: note.Done}, Neighbours: make([]byte, maxNeighbours*neighbourPrefix),
+		Update: note.Outcome{Order: uint64(now), State: note.Done}, Neighbours: make([]byte, maxNeighbours*neighbourPrefix), AppliesDeltas: true,
 	}
 	raw := must(r.Sign(notetest.New(tb).Root.ID(), must(identity.NewPrivateKey())))
 	h := bundle.Header{Version: bundle.Version, Lifetime: reportLife, Kind: bundle.KindMessage}

@@ -190,7 +190,8 @@ func settingChanges(q wire.NodesCall) (map[string]string, error) {
 	return set, nil
 }
 
-// Offer signs uploaded programs (see HandIn) as an update package, and distributes them.
+// Offer signs uploaded programs (see HandIn) as an update package, and distributes them, as
+// deltas where it has the earlier binaries.
 func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 	way, err := steer.ParseWay(q.Way)
 	if err != nil {
@@ -208,20 +209,24 @@ func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 		if err := is.ledger.checkUseful(*o); err != nil {
 			return err
 		}
-		for _, p := range o.Programs {
-			if way != steer.AnyWay {
-				err = errors.Join(err, is.env.Agent.Steer(ctx, p.Root, steer.Change{Way: &way}))
-			}
-			if err == nil {
-				err = is.spreadProgram(ctx, p)
-			}
+		bases, err := is.bases(*o, old, q.From)
+		if err != nil {
+			return err
 		}
-		return err
+		if !q.Whole && way != steer.OnlyByStick { // a fallback would cost the courier a second trip
+			is.env.addDeltas(ctx, o, bases)
+		}
+		return is.spreadPackage(ctx, *o, way)
 	})
-	if err == nil {
-		is.withdraw(ctx, old)
+	if err != nil {
+		return err
 	}
-	return err
+	is.withdraw(ctx, old)
+	is.discardDrafts(q.From)
+	if len(is.ledger.latest(note.Package).Deltas) > 0 {
+		is.askForVersions(ctx, q.AdminPassword)
+	}
+	return nil
 }
 
 // Start orders the rollout of the newest package, to some nodes or all.

@@ -49,7 +49,11 @@ func (m *Manager) List(ctx context.Context) wire.Nodes {
 	current := news{Settings: s.Settings, Update: m.updater.outcome()}
 	own := datedReport{m.reporter.build(ctx, current, s, findingsAge), m.env.Clock.Now()}
 	own.Node = m.env.self
-	return m.ledger.list(own, m.env.Heard(ctx))
+	all := m.ledger.list(own, m.env.Heard(ctx))
+	if all.Update != nil {
+		m.env.markHeld(all.Update, m.ledger.latest(note.Package))
+	}
+	return all
 }
 
 // list builds the node list. ownReport is this node's current report. lastLinked has the time
@@ -128,6 +132,9 @@ func updateView(pack, rollout note.Order, nodes []wire.ListedNode) *wire.Update 
 	u := &wire.Update{Version: pack.Version, Signed: wire.At(time.Unix(pack.Made, 0))}
 	for _, p := range pack.Programs {
 		u.Programs = append(u.Programs, programView(p))
+	}
+	for _, d := range pack.Deltas {
+		u.Deltas = append(u.Deltas, wire.Delta{Arch: d.File.Arch, From: d.From, Packed: int64(d.File.Length)})
 	}
 	var rolledBack, unfinished, targetUnfinished bool
 	for _, n := range nodes {

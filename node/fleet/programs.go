@@ -3,7 +3,6 @@ package fleet
 import (
 	"bufio"
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -14,18 +13,16 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
-	"outrider/mesh/envelope"
-	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
+	"outrider/mesh/steer"
 	"outrider/node/api/wire"
 	"outrider/node/fleet/note"
 	"outrider/node/internal/space"
 	"outrider/store"
 )
 
-type leafWriter struct{ *store.BlobWriter }
-
-func (w leafWriter) WriteLeaf(_ int, data []byte) error { return w.BlobWriter.WriteLeaf(data) }
+// maxDrafts is the most uploads that wait for a signature.
+const maxDrafts = note.MaxPrograms + note.MaxDeltas
 
 // archOf returns the GOARCH in the header of a little-endian ELF file (elf(5)), or "".
 func archOf(head []byte) string {
@@ -70,14 +67,11 @@ func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, err
 	if arch == "" {
 		return wire.Program{}, invalid("this is not a program for Linux: give the binary of a release, not its .deb")
 	}
-	file, err := os.CreateTemp(is.env.Home.Place(), ".upload-")
+	file, err := is.env.tempFile()
 	if err != nil {
 		return wire.Program{}, err
 	}
 	defer file.Close()
-	if err := os.Remove(file.Name()); err != nil { // so that a crash leaves nothing
-		return wire.Program{}, err
-	}
 	size, err := is.spool(file, in)
 	if err != nil {
 		return wire.Program{}, classifyError(err)
@@ -86,33 +80,43 @@ func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, err
 	if err != nil {
 		return wire.Program{}, err
 	}
-	w, err := is.env.Blobs.NewWriter()
+	p, err := is.env.storeBlob(ctx, arch, io.NewSectionReader(file, 0, size))
 	if err != nil {
 		return wire.Program{}, classifyError(err)
-	}
-	sum := sha256.New()
-	seal, err := fileseal.EncryptRootless(io.TeeReader(io.NewSectionReader(file, 0, size), sum), leafWriter{w}, envelope.PadBucket)
-	if err != nil {
-		return wire.Program{}, classifyError(errors.Join(err, w.Abort()))
-	}
-	if seal.Blob, err = w.Finish(ctx); err != nil {
-		return wire.Program{}, classifyError(err)
-	}
-	p := note.Program{
-		Arch: arch, SHA256: [32]byte(sum.Sum(nil)), Size: int64(seal.Size),
-		Root: seal.Blob.Root, Length: seal.Blob.Length, Key: seal.Key, Stream: seal.Stream, Packed: seal.Packed,
 	}
 	is.mu.Lock()
 	defer is.mu.Unlock()
 	is.drafts = append(is.drafts, draft{p, version})
-	if len(is.drafts) > note.MaxPrograms {
+	if len(is.drafts) > maxDrafts {
 		err, is.drafts = is.env.Blobs.Delete(is.drafts[0].Root), is.drafts[1:]
 	}
-	return programView(p), err
+	view := programView(p)
+	view.Version = version
+	return view, err
 }
 
 func programView(p note.Program) wire.Program {
 	return wire.Program{Arch: p.Arch, SHA256: hex.EncodeToString(p.SHA256[:]), Size: p.Size, Packed: int64(p.Length)}
+}
+
+func (is *issuer) findDraft(hash string) (draft, error) {
+	i := slices.IndexFunc(is.drafts, func(d draft) bool { return hex.EncodeToString(d.SHA256[:]) == hash })
+	if i < 0 {
+		return draft{}, notFound("no program with that hash was uploaded since the node's start")
+	}
+	return is.drafts[i], nil
+}
+
+// discardDrafts deletes the uploads with the given hashes.
+func (is *issuer) discardDrafts(hashes []string) {
+	is.mu.Lock()
+	defer is.mu.Unlock()
+	for _, hash := range hashes {
+		if d, err := is.findDraft(hash); err == nil {
+			_ = is.env.Blobs.Delete(d.Root) // or else at the next start
+			is.drafts = slices.DeleteFunc(is.drafts, func(other draft) bool { return other == d })
+		}
+	}
 }
 
 // drafted returns the uploaded programs with the given hashes.
@@ -121,17 +125,17 @@ func (is *issuer) drafted(hashes []string, version string) (list []note.Program,
 		return nil, invalid("a package needs a program")
 	}
 	for _, hash := range hashes {
-		i := slices.IndexFunc(is.drafts, func(p draft) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
-		if i < 0 {
-			return nil, notFound("no program with that hash was uploaded since the node's start")
+		d, err := is.findDraft(hash)
+		if err != nil {
+			return nil, err
 		}
-		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == is.drafts[i].Arch }) {
-			return nil, invalid("two programs are for %s: a package has one for each architecture", is.drafts[i].Arch)
+		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == d.Arch }) {
+			return nil, invalid("two programs are for %s: a package has one for each architecture", d.Arch)
 		}
-		if d := is.drafts[i]; d.version != version {
+		if d.version != version {
 			return nil, invalid("the binary for %s is version %s, not %s; nothing was signed", d.Arch, d.version, version)
 		}
-		list = append(list, is.drafts[i].Program)
+		list = append(list, d.Program)
 	}
 	return list, nil
 }
@@ -150,6 +154,25 @@ func (is *issuer) blobBundle(p note.Program) (bundle.Bundle, bundle.PurgeKey, er
 	return b, key, err
 }
 
+// spreadPackage submits a package's deltas and programs to the mesh.
+func (is *issuer) spreadPackage(ctx context.Context, pack note.Order, way steer.Way) error {
+	for _, file := range pack.Files() {
+		rule := steer.Rule{Way: way}
+		if heldAtFirst(pack, file) {
+			rule.State = steer.Paused
+		}
+		if rule != is.env.Agent.Transfer(file.Root).Rule {
+			if err := is.env.Agent.Steer(ctx, file.Root, rule.Change()); err != nil {
+				return err
+			}
+		}
+		if err := is.spreadProgram(ctx, file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (is *issuer) spreadProgram(ctx context.Context, p note.Program) error {
 	b, _, err := is.blobBundle(p)
 	if err == nil {
@@ -162,9 +185,9 @@ func (is *issuer) spreadProgram(ctx context.Context, p note.Program) error {
 	return nil
 }
 
-// withdraw purges a package's programs from the mesh, if this node sent them.
+// withdraw purges a package's files from the mesh, if this node sent them.
 func (is *issuer) withdraw(ctx context.Context, pack note.Order) {
-	for _, p := range pack.Programs {
+	for _, p := range pack.Files() {
 		b, key, err := is.blobBundle(p)
 		if err == nil && is.env.Agent.Explain(b.ID()).State == mesh.StateHeld {
 			err = is.env.Agent.Purge(ctx, bundle.NewPurgeRecord(b, key))

@@ -78,6 +78,7 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	}
 	u.probe.send(ctx, s.Trial)
 	u.repeatRequirement(ctx)
+	u.releasePrograms(ctx, o.pack)
 	update := s.Update
 	var trial *boot.Trial
 	if s.Trial == nil && u.env.Restart != nil {
@@ -110,6 +111,7 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	u.shown = update
 	u.mu.Unlock()
 	current := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update, Receipts: u.ledger.receipts()}
+	current.NeedsWhole = u.download.wholeRequest(o.pack)
 	if trial != nil {
 		u.restart(ctx, current, s)
 		return idleStep

@@ -61,6 +61,7 @@ type Order struct {
 	Sequence uint64            `cbor:"14,keyasint,omitempty"`
 	Core     *Core             `cbor:"15,keyasint,omitempty"` // with Settings
 	ReplyTo  []byte            `cbor:"16,keyasint,omitempty"` // with Ask: the node to encrypt the card to
+	Deltas   []Delta           `cbor:"20,keyasint,omitempty"` // with Package
 
 	Signer identity.Certificate `cbor:"-"`
 	Raw    []byte               `cbor:"-"` // as signed
@@ -167,12 +168,12 @@ func (o Order) valid() bool {
 	case ConfirmPolicy, ConfirmRevocation:
 		return !forOne && o.Sequence > 0
 	case Package:
-		for _, p := range o.Programs {
+		for _, p := range o.Files() {
 			if p.Size <= 0 || p.Size > MaxProgram || p.Seal().Check() != nil {
 				return false
 			}
 		}
-		return !forOne && GoodVersion(o.Version) && len(o.Programs) > 0 && len(o.Programs) <= MaxPrograms
+		return !forOne && GoodVersion(o.Version) && len(o.Programs) > 0 && len(o.Programs) <= MaxPrograms && len(o.Deltas) <= MaxDeltas
 	case Require, Approve, Waive:
 		return !forOne
 	case Word:

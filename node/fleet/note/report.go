@@ -26,6 +26,9 @@ type Report struct {
 	Card         []byte            `cbor:"17,keyasint,omitempty"` // encrypted to the node that asked
 	Neighbours   []byte            `cbor:"18,keyasint,omitempty"` // the first 3 bytes of each one's ID
 
+	AppliesDeltas bool   `cbor:"21,keyasint,omitempty"` // false up to release 3
+	NeedsWhole    uint64 `cbor:"22,keyasint,omitempty"` // the number of a package whose deltas it cannot use
+
 	Node identity.NodeID `cbor:"-"`
 	Raw  []byte          `cbor:"-"` // as signed
 }

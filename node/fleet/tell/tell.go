@@ -177,7 +177,10 @@ func Node(n wire.ListedNode, now time.Time) (lines []string) {
 
 // Program describes a program in one line.
 func Program(p wire.Program) string {
-	return fmt.Sprintf("%-6s %s  %s, %s on the way", p.Arch, p.SHA256, size(uint64(p.Size)), size(uint64(p.Packed)))
+	if p.Held {
+		return fmt.Sprintf("%-6s %s  %s, sent whole only if a node needs it", p.Arch, p.SHA256, size(uint64(p.Size)))
+	}
+	return fmt.Sprintf("%-6s %s  %s, %s compressed", p.Arch, p.SHA256, size(uint64(p.Size)), size(uint64(p.Packed)))
 }
 
 // Update describes a package.
@@ -188,6 +191,9 @@ func Update(u *wire.Update) []string {
 	lines := []string{fmt.Sprintf("version %s: %s", u.Version, cmp.Or(updateStates[u.State], u.State))}
 	for _, p := range u.Programs {
 		lines = append(lines, "  "+Program(p))
+	}
+	for _, d := range u.Deltas {
+		lines = append(lines, fmt.Sprintf("  %-6s delta from %s, %d kB", d.Arch, d.From, (d.Packed+999)/1000))
 	}
 	return lines
 }

@@ -156,15 +156,28 @@ the mesh and on USB drives. No node installs it until an admin runs
 		},
 	}
 	var way string
+	var earlier []string
+	var whole bool
 	add := adminOrderCmd(a, "/v1/updates", "signed; the package is being distributed, and is installed once you start the rollout", "outrider update", &cobra.Command{
 		Use: "add VERSION FILE...", Short: "Sign binaries as an update package and distribute it",
 		Long: `Add signs a release's binaries, one per architecture, and distributes them over
 the mesh. Each must be a complete Outrider binary of VERSION, and match the file
 SHA256SUMS if one is beside it. Your signature lets it run on every node.
-The package replaces the previous one. This needs a full admin.`,
+The package replaces the previous one. This needs a full admin.
+
+Nodes download only a delta if this node has the binary that they run: its own,
+one of the previous package, or one given with --from. The whole binary follows
+if a node needs it.`,
 		Example: "  outrider update add 0.3.0 outrider-0.3.0-linux-amd64 outrider-0.3.0-linux-arm64", Args: cobra.RangeArgs(2, 9),
 	}, func(ctx context.Context, in *wire.NodesCall, args []string) error {
-		in.Version, in.Way = args[0], way
+		in.Version, in.Way, in.Whole = args[0], way, whole
+		for _, file := range earlier {
+			p, err := uploadProgram(ctx, a, file)
+			if err != nil {
+				return err
+			}
+			in.From = append(in.From, p.SHA256)
+		}
 		for _, file := range args[1:] {
 			p, err := uploadProgram(ctx, a, file)
 			if err != nil {
@@ -185,6 +198,8 @@ The package replaces the previous one. This needs a full admin.`,
 		return nil
 	})
 	add.Flags().StringVar(&way, "way", "any", "allowed links: any, not-over-radio or only-by-stick (USB drive)")
+	add.Flags().StringArrayVar(&earlier, "from", nil, "also make a delta from this earlier binary `file`; repeatable")
+	add.Flags().BoolVar(&whole, "whole", false, "send whole binaries at once, and no deltas")
 	var times trialTimes
 	start := adminOrderCmd(a, "/v1/updates/start", "rollout started; nodes update one at a time", "outrider update", &cobra.Command{
 		Use: "start VERSION [NODE...]", Short: "Start the rollout on all or some nodes",
