@@ -74,6 +74,7 @@ export const mayAll = () => may('issue', 'revoke', 'config', 'federate');
  */
 export async function call(method, path, body, code = '') {
   const isBlob = body instanceof Blob;
+  const takesMinutes = isBlob || path === '/updates';
   const { token } = session;
   const headers = new Headers({ 'X-Outrider': '1', 'Outrider-Idle': String(idleSeconds()) });
   if (token) headers.set('Outrider-Admin', token);
@@ -83,7 +84,7 @@ export async function call(method, path, body, code = '') {
   let response;
   try {
     response = await fetch(`/v1${path}`, {
-      method, headers, body: isBlob ? body : JSON.stringify(body), cache: 'no-store', redirect: 'error', signal: isBlob ? null : AbortSignal.timeout(TIMEOUT_MS),
+      method, headers, body: isBlob ? body : JSON.stringify(body), cache: 'no-store', redirect: 'error', signal: takesMinutes ? null : AbortSignal.timeout(TIMEOUT_MS),
     });
   } catch {
     throw new Refusal('unreachable');

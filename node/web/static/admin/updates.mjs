@@ -8,14 +8,30 @@ import { label } from '../lib/text.mjs';
 import { call, get, mayAll } from './calls.mjs';
 import { act, actions, button, card, chip, chooser, confirm, done, facts, field, form, line, live, mend, named, progress, quiet, screen, sheet, word } from './parts.mjs';
 
-/** @typedef {{ arch: string, sha256: string, size: number }} Program */
-/** @typedef {{ version: string, signed: string, state: string, programs: Program[] }} Update */
+/** @typedef {{ arch: string, sha256: string, size: number, version?: string }} Program */
+/** @typedef {{ arch: string, from: string, packed_bytes: number }} Delta */
+/** @typedef {{ version: string, signed: string, state: string, programs: Program[], deltas?: Delta[] }} Update */
 
 const programList = (/** @type {Program[]} */ list) => facts(list.map((p) => [label(p.arch), [bytes(p.size), ' ', h('code', p.sha256)]]));
 
+const deltaLine = (/** @type {Delta} */ d) => h('p', t('admin.update.delta', { arch: label(d.arch), version: label(d.from), size: bytes(d.packed_bytes) }));
+
+/**
+ * Returns the request that signs uploads as a version. Those of other versions are the bases of
+ * deltas, unless none has that version: the node then reports the mismatch.
+ * @param {Program[]} uploads
+ * @param {string} version
+ */
+function offer(uploads, version) {
+  const hashes = uploads.map((p) => p.sha256);
+  const programs = uploads.filter((p) => p.version === version).map((p) => p.sha256);
+  if (!programs.length) return { version, programs: hashes };
+  return { version, programs, from: hashes.filter((hash) => !programs.includes(hash)) };
+}
+
 function showUploadDialog() {
   const dialog = sheet(t('admin.update.new'));
-  dialog.show(h('p', t('admin.update.new.about')), chooser('update-files', t('admin.update.choose'), async (files) => {
+  dialog.show(h('p', t('admin.update.new.about')), h('p', t('admin.update.earlier')), chooser('update-files', t('admin.update.choose'), async (files) => {
     /** @type {Program[]} */
     const list = [];
     for (const file of files) {
@@ -25,7 +41,7 @@ function showUploadDialog() {
     const version = line('update-version', { maxlength: 64 });
     dialog.show(form('update', t('admin.update.sign'), [h('p', t('admin.update.compare')), programList(list), field(t('admin.version'), version, t('admin.update.version'))], async () => {
       if (!version.value.trim()) throw mend(t('admin.update.version'));
-      await act('/updates', { version: version.value.trim(), programs: list.map((p) => p.sha256) });
+      await act('/updates', offer(list, version.value.trim()));
       done(t('admin.sent'));
     }));
   }, { multiple: true }));
@@ -39,7 +55,7 @@ function renderRollout({ update, nodes }) {
   const stop = () => confirm(t('admin.update.stop'), [h('p', t('admin.update.stop.about'))], () => act('/updates/stop').then(() => t('admin.sent')));
   const rolloutButton = update.state === 'running' ? button(t('admin.update.stop'), stop, { id: 'update-stop', kind: 'danger', sign: 'stop' }) : button(t('admin.update.start'), start, { id: 'update-start', kind: 'primary' });
   return [card(`${t('admin.version')} ${version}`, h('p', { class: 'row-bottom wrap', id: 'update-state' }, chip(word(`admin.rollout.${update.state}`, update.state), update.state === 'done' ? 'good' : 'wait'), fullTime(update.signed)),
-    programList(update.programs), mayAll() && update.state !== 'done' ? actions(rolloutButton) : null),
+    programList(update.programs), ...(update.deltas ?? []).map(deltaLine), mayAll() && update.state !== 'done' ? actions(rolloutButton) : null),
   card(t('admin.nav.nodes'), h('ul', { class: 'lines', id: 'update-nodes' }, nodes.map((n) => h('li',
     h('span', h('span', { class: 'strong' }, named(n.name)), ' ', h('span', { class: 'quiet' }, label(n.report?.version, 40))), h('div', n.update ? progress(n.update) : chip(t('admin.node.no_report')))))))];
 }

@@ -474,6 +474,8 @@ export default {
   'admin.update.none': 'No update has been signed.',
   'admin.update.new': 'New update',
   'admin.update.new.about': 'Choose the new program, one file for each kind of machine. It travels to all nodes, and none runs it before you start it.',
+  'admin.update.earlier': 'If other nodes run a different program than this node, choose that file too. They then download only the differences.',
+  'admin.update.delta': 'Nodes with {version} ({arch}) download only the differences: {size}.',
   'admin.update.choose': 'Choose the files',
   'admin.update.compare': 'Compare these checksums with those of the release. Every node will run what you sign.',
   'admin.update.version': 'Type what “outrider version” of the new program prints.',
