@@ -111,7 +111,7 @@ var borders = []struct {
 	{"golang.org/x/oauth2", []string{"node/internal/sso"}, "single sign-on; no token crosses"},
 	{"github.com/nats-io/", []string{"offline/coresync", "field-tests/week", "field-tests/core"}, "the way to the core; our own records cross instead; the model test runs the server, and a test of the core deletes its messages"},
 	{"github.com/klauspost/reedsolomon", []string{"mesh/internal/broadcast", "offline/backup"}, "erasure coding on a shared channel and in backups"},
-	{"github.com/klauspost/compress", []string{"mesh/envelope", "mesh/envelope/fileseal", "offline/backup", "offline/carry", "field-tests/plainsearch"},
+	{"github.com/klauspost/compress", []string{"mesh/envelope", "mesh/envelope/fileseal", "node/fleet/internal/delta", "offline/backup", "offline/carry", "field-tests/plainsearch"},
 		"compression happens before sealing and nowhere else; the search unpacks what it finds"},
 	{"software.sslmate.com/", []string{"atak", "atak/pki", "atak/enrol", "atak/feed", "field-tests/browser/tak", "node", "field-tests/atak", "field-tests/takclient"}, "key stores for TAK clients; node has it for tests only"},
 	{"google.golang.org/protobuf", []string{"atak/cot", "node/internal/modem", "field-tests/modems"}, "the wire forms of TAK and Meshtastic; cot.Event and plain frames cross instead"},
