@@ -9,10 +9,19 @@ import (
 	"outrider/node/config"
 )
 
-func TestANewNetworkIsHardened(t *testing.T) {
-	d, _ := boxed(t)
-	_, err := d.apply(t.Context(), founding, nil)
-	must(t, err)
+func TestASetupFileHardensOnlyIfItSaysSo(t *testing.T) {
+	for _, want := range []bool{false, true} {
+		d, _ := boxed(t)
+		p := founding
+		p.Harden = want
+		_, err := d.apply(t.Context(), p, nil)
+		must(t, err)
+		checkHardened(t, d, want)
+	}
+}
+
+func checkHardened(t *testing.T, d Device, want bool) {
+	t.Helper()
 	h, err := node.OpenHome(d.Dir)
 	must(t, err)
 	defer h.Close()
@@ -21,7 +30,7 @@ func TestANewNetworkIsHardened(t *testing.T) {
 	defer closeStore()
 	p, err := policies.Policy(t.Context(), identity.UserID{1})
 	must(t, err)
-	if got := p.Settings["hardened"].Value; got != "on" {
-		t.Errorf("hardened = %q, want on", got)
+	if got := p.Settings["hardened"].Value == "on"; got != want {
+		t.Errorf("hardened = %v, want %v", got, want)
 	}
 }

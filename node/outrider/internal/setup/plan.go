@@ -37,6 +37,7 @@ type plan struct {
 	Password       string `json:"password" toml:"password"`
 	Network        string `json:"network" toml:"network"`
 	AdminPassword  string `json:"admin_password" toml:"admin_password"`
+	Harden         bool   `json:"-" toml:"harden"` // the page always does
 	Link           string `json:"link" toml:"link"`
 	LinkPassword   string `json:"link_password" toml:"link_password"`
 	Backup         string `json:"-" toml:"backup"` // a file beside the plan
@@ -131,8 +132,10 @@ func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := harden(ctx, h, secret); err != nil {
-		return r, err
+	if p.Harden {
+		if err := harden(ctx, h, secret); err != nil {
+			return r, err
+		}
 	}
 	words, err := keys.Sheet(ctx, secret)
 	return Result{User: user.String(), Words: words}, err

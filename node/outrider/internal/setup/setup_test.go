@@ -130,6 +130,7 @@ func TestDeviceCodeGuardsSetup(t *testing.T) {
 	must(t, d.vacant())
 	post(strings.ToLower(label.Code), founding.Password, "localhost", 200)
 	post(label.Code, founding.Password, "localhost", 401)
+	checkHardened(t, d, true)
 }
 
 func TestOneDriveSetsUpSeveralNodes(t *testing.T) {
