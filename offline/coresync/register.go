@@ -49,6 +49,8 @@ func proofIDOf(proof []byte) proofID {
 	return proofID(sum[:])
 }
 
+var errNotRegistered = errors.New("coresync: the core refuses to register this node: give each node its own credentials")
+
 // register binds the session's credentials to m, and uploads the proofs that the core lacks.
 func (s *session) register(m *Membership, proofs [][]byte) error {
 	for part := range slices.Chunk(proofs, maxListed) {
@@ -60,6 +62,9 @@ func (s *session) register(m *Membership, proofs [][]byte) error {
 		lacking, err := s.ask(s.ctx, q)
 		if err != nil {
 			return err
+		}
+		if lacking.Verdict == verdictForged {
+			return errNotRegistered
 		}
 		for _, i := range chunksOf(lacking.Data, len(part)) {
 			if _, err := s.ask(s.ctx, question{Ask: askProve, Name: m.binding(), Data: part[i]}); err != nil {
