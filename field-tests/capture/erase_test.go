@@ -34,6 +34,7 @@ func TestErasingNeedsPolicyPasswordAndConfirmation(t *testing.T) {
 	}
 	refused("without a policy", prepare(scenario.UserPassword), "policy")
 	u.send("hello")
+	u.refused(u.hq, "named people", scenario.AdminPassword, "policy", "set", "default", "--may-erase", "on", "--admin-password-file", "-")
 	u.admin("policy", "set", "leaders", "--new", "--member", "bravo", "--may-erase", "on")
 	u.admin("policy", "set", "leaders", "--files", "off")
 	u.shows(u.bravo, "leaders", "policy", "list")

@@ -32,6 +32,9 @@ func setSwitches(c *policy.Config, q NewConfig) error {
 			return &chat.Plain{Text: name + ": " + err.Error(), Is: chat.ErrInvalid}
 		}
 	}
+	if c.Group == policy.Default && c.Switches.MayErase {
+		return &chat.Plain{Text: "may-erase is for named people: set it for a group other than default", Is: chat.ErrInvalid}
+	}
 	return nil
 }
 

@@ -7,9 +7,10 @@ import (
 )
 
 // MayErase reports whether a user may erase their node. Membership of a group with that option
-// does not count if only an admin with limited roles has granted it.
+// does not count if only an admin with limited roles has granted it. Nor does the group "default",
+// to which anybody who invites can add a user.
 func (s State) MayErase(user identity.UserID) bool {
 	return !s.Lost && slices.ContainsFunc(s.groupsOf(user), func(g *Group) bool {
-		return g.Switches.MayErase && (g.Group == Default || slices.Contains(g.approved, user))
+		return g.Switches.MayErase && slices.Contains(g.approved, user)
 	})
 }

@@ -34,13 +34,14 @@ func (s State) Policy(user identity.UserID) Ruling {
 		r.Tag = cmp.Or(r.Tag, rest.Switches.Tag)
 	}
 	r.Hardened = r.Hardened || s.Hardened()
+	r.RequireLock = r.RequireLock || s.Network().RequireLock
+	r.MayErase = s.MayErase(user)
 	if s.Lost { // disk damage has destroyed policies
 		r.Switches, r.KeepTracks = r.Stricter(whenLost), 0
 		// Erase nothing because of a rule that may have been withdrawn.
 		r.KeepDays = 0
 		r.MaxLifetime = 0
 		r.EraseAfter = 0
-		r.MayErase = false
 		for _, by := range []*string{&r.NoFiles, &r.NoLocation, &r.NoReceipts, &r.NoTAK, &r.NoPreview} {
 			*by = cmp.Or(*by, Unknown)
 		}

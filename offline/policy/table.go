@@ -192,7 +192,7 @@ var Table = []Switch{
 		Help: "on or off: the web app asks for the password at each return", Says: "the web app asks for the password at each return", may: "return to the web app without the password"},
 	{Name: "require-lock", key: 29, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.RequireLock }),
 		Help: "on or off: a member's node without a storage lock warns its users and reports a fault", Says: "nodes need a storage lock"},
-	{Name: "may-erase", key: 30, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.MayErase }),
+	{Name: "may-erase", key: 30, Privileged: true, field: allows(func(c *Config) *bool { return &c.Switches.MayErase }),
 		Help: "on or off: members may erase their node, with all its users, from the web app", Says: "members may erase their node"},
 	{Name: "watch", key: 56, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoWatch }),
 		Help: "on or off: in watch mode, alerts, push-to-talk and position go on while the web app is locked", Says: "a watch ends when the web app locks", may: "stay on watch while the web app is locked"},

@@ -14,7 +14,7 @@ func TestLockedNodeIsRecoveredAndErased(t *testing.T) {
 	t.Parallel()
 	disk := card.New(t, "256M")
 	alice, bob := rig.Two(t)
-	alice.Admin("policy", "set", "default", "--may-erase", "on")
+	alice.Admin("policy", "set", "leaders", "--new", "--member", "alice", "--may-erase", "on")
 	bob.Until("default", "policy", "list")
 	status, err := bob.API.Status(t.Context())
 	rig.Must(t, err)
