@@ -22,6 +22,10 @@ func TestCardGivesNothingAway(t *testing.T) {
 	u.shows(u.bravo, "scouts", "policy", "list")
 	u.refused(u.bravo, "must be stopped", passphrase, "storage", "lock", "--passphrase-file", "-")
 	u.Must(u.bravo.Stop())
+	notes := filepath.Join(u.bravo.Dir, "notes.txt")
+	u.Must(os.WriteFile(notes, nil, 0o600))
+	u.refused(u.bravo, "--with-other-files", passphrase, "storage", "lock", "--passphrase-file", "-")
+	u.Must(os.Remove(notes))
 	h, err := home.Open(u.bravo.Dir)
 	u.Must(err)
 	seed, secret := h.Key().Seed(), h.Network().Secrets[0].Secret

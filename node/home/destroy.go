@@ -132,6 +132,18 @@ var (
 	ownPrefixes = []string{"replaced-", "restore.part-", "backup.part-", ".upload-", "doctor-"}
 )
 
+// Others lists the entries of a data directory that Destroy would spare.
+func (o Order) Others() ([]string, error) {
+	dir := layout.Root(o.Dir)
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	_, others := classifyEntries(root, dir, o.Files)
+	return others, nil
+}
+
 // classifyEntries splits the entries of a data directory into the node's own and all others.
 // files are the node's key files whose names the operator chose.
 func classifyEntries(root *os.Root, dir string, files []string) (own, others []string) {

@@ -29,6 +29,8 @@ func copyTree(ctx context.Context, from, to, name string) error {
 		switch stat := info.Sys().(*syscall.Stat_t); {
 		case info.Mode()&fs.ModeSymlink != 0 || stat.Dev != disk.Dev:
 			return fmt.Errorf("%s is a link or a mount point, whose data the lock would not cover; put the data in its place, or remove it", path)
+		case int(stat.Uid) != os.Geteuid() && unix.Access(path, unix.W_OK) != nil:
+			return fmt.Errorf("%s belongs to another account, so its unencrypted copy could not be erased; give it to the node's account with chown", path)
 		case info.IsDir():
 			return os.Mkdir(target, info.Mode().Perm()|0o700)
 		case info.Mode().IsRegular():
@@ -80,11 +82,19 @@ func eachExtent(f *os.File, visit func(offset, length int64) error) error {
 	}
 }
 
-// wipeTree overwrites and removes a file or a directory. A missing one is no error.
+// wipeTree overwrites and removes a file or a directory. A missing one is no error. A file is
+// overwritten with its last name, so one that has a hard link elsewhere is kept there.
 func wipeTree(path string) error {
 	err := filepath.WalkDir(path, func(name string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if info.Sys().(*syscall.Stat_t).Nlink > 1 {
+			return os.Remove(name)
 		}
 		return zeroExtents(name)
 	})

@@ -26,6 +26,9 @@ func SecretFiles(dir string, c config.Config) (out []string) {
 		if name == "" {
 			continue
 		}
+		if !filepath.IsAbs(name) && layout.HasLock(dir) { // a copy beside the encrypted directory
+			out = append(out, filepath.Join(layout.Root(dir), name))
+		}
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(layout.Data(dir), name)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ import (
 
 type lockFlags struct {
 	passphraseFile, duressFile, usb, tpm string
-	duress                               bool
+	duress, otherFiles                   bool
 }
 
 func lockCmd(a *cli.App) *cobra.Command {
@@ -49,6 +50,7 @@ the duress passphrase and the recovery phrase. A power cut loses nothing.`,
 	cli.PasswordFlag(c, &f.duressFile, "duress-file", "the duress passphrase")
 	c.Flags().StringVar(&f.usb, "usb", "", "keep the key on the USB drive that is mounted here")
 	c.Flags().StringVar(&f.tpm, "tpm", "", "keep the key in this TPM 2.0")
+	c.Flags().BoolVar(&f.otherFiles, "with-other-files", false, "also encrypt files in the data directory that are not the node's")
 	return c
 }
 
@@ -81,6 +83,9 @@ func (f lockFlags) run(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	if err := mayLock(dir); err != nil {
+		return err
+	}
+	if err := f.checkOtherFiles(a, dir); err != nil {
 		return err
 	}
 	holder, err := f.holder(ctx, a)
@@ -128,6 +133,24 @@ func mayLock(dir string) error {
 		}
 	}
 	return nil
+}
+
+// checkOtherFiles refuses to take the operator's own files under the lock unasked.
+func (f lockFlags) checkOtherFiles(a *cli.App, dir string) error {
+	if f.otherFiles || layout.HasLock(dir) {
+		return nil
+	}
+	c, _, err := datadir.LoadSettings(a, "")
+	if err != nil {
+		return err
+	}
+	others, err := home.Order{Dir: dir, Files: provision.SecretFiles(dir, c)}.Others()
+	others = slices.DeleteFunc(others, func(name string) bool { return name == "lost+found" || layout.Outside(name) })
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	return &cli.Failure{Exit: cli.ExitRefused, Code: "refused", Message: fmt.Sprintf(
+		"the data directory holds files that are not the node's, such as %q, and erasing a locked node destroys them too; move them out, or give --with-other-files", others[0])}
 }
 
 // lockStopped encrypts a node, and stores the certificates of its locked start page.
