@@ -187,6 +187,31 @@ func TestDamagedJournal(t *testing.T) {
 	}
 }
 
+// A rottenDisk cannot open one file while that is empty.
+type rottenDisk struct {
+	*storetest.Disk
+	name string
+}
+
+func (d rottenDisk) Open(name string) (vfs.File, error) {
+	f, err := d.Disk.Open(name)
+	if err == nil && name == d.name && string(d.Content(name)) == "" {
+		return nil, syscall.EIO
+	}
+	return f, err
+}
+
+func TestJournalOutlivesAnUnreadableSegment(t *testing.T) {
+	sc, d := newScript(t, 100), storetest.NewDisk()
+	dir, d, _ := sc.crashed(t, d, d)
+	name := filepath.Join(dir, "payload", "00000001.seg")
+	_, err := d.Create(name)
+	must(t, err)
+	s := open(t, dir, store.Options{FS: rottenDisk{d, name}})
+	defer s.Close()
+	readable(t, s, sc[0])
+}
+
 func TestJournalIsReadOnAFullDisk(t *testing.T) {
 	sc, d := newScript(t, 100, 100, 100, 100), storetest.NewDisk()
 	dir, d, _ := sc[:3].crashed(t, d, d)

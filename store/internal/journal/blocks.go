@@ -58,7 +58,8 @@ func encodeBlocks(generation uint64, body []byte) []byte {
 
 // parseBlocks returns the complete records of the newest generation, in order, and whether others
 // may be lost. Each is synced before the next is written, so a gap before one is damage too.
-func parseBlocks(raw []byte) (newest uint64, bodies [][]byte, damaged bool) {
+// Generations before oldest are ignored: they have gaps where a later one began to overwrite them.
+func parseBlocks(raw []byte, oldest uint64) (newest uint64, bodies [][]byte, damaged bool) {
 	blocks := slices.Collect(slices.Chunk(raw[:len(raw)/blockSize*blockSize], blockSize))
 	for _, block := range blocks {
 		intact := kv.RepairCRC(block)
@@ -67,7 +68,7 @@ func parseBlocks(raw []byte) (newest uint64, bodies [][]byte, damaged bool) {
 	next := 0
 	for i, block := range blocks {
 		generation, body := binary.BigEndian.Uint64(block), recordAt(blocks[i:])
-		if body == nil || generation < newest {
+		if body == nil || generation < max(oldest, newest) {
 			continue
 		}
 		if generation > newest {

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/klauspost/compress/s2"
-
 	"outrider/store/internal/segment"
 )
 
@@ -14,11 +12,9 @@ func FuzzRecord(f *testing.F) {
 	r := record{payloads: []segment.Run{{Place: segment.Place{Segment: 1}, Frames: []byte("frames")}}}
 	r.put(&change{key: []byte("set"), value: []byte("value")})
 	r.put(&change{key: []byte("deleted"), deleted: true})
-	entries, _ := s2.Decode(nil, r.encode())
-	f.Add(entries)
+	f.Add(r.encode())
 	f.Fuzz(func(t *testing.T, entries []byte) {
-		parseRecord(entries)
-		r, _ := parseRecord(s2.Encode(nil, entries))
+		r, _ := parseRecord(entries)
 		again, ok := parseRecord(r.encode())
 		if got, want := again.encode(), r.encode(); !ok || !bytes.Equal(got, want) {
 			t.Fatalf("record after a round trip = %x, want %x", got, want)
@@ -34,7 +30,7 @@ func FuzzBlocks(f *testing.F) {
 		long, short := bytes.Repeat([]byte("long"), 1500), []byte("short")
 		raw := slices.Concat(encodeBlocks(2, long), encodeBlocks(2, short))
 		copy(raw[int(at)%len(raw):], damage)
-		_, bodies, _ := parseBlocks(raw)
+		_, bodies, _ := parseBlocks(raw, 2)
 		for _, got := range bodies {
 			if !bytes.Equal(got, long) && !bytes.Equal(got, short) {
 				t.Fatalf("got record %q, want one that was written", got)
@@ -57,14 +53,14 @@ func TestEveryTearOfARecordLeavesTheEarlierOnes(t *testing.T) {
 		if written == 0xff {
 			want = append(want, second)
 		}
-		if _, got, damage := parseBlocks(raw); damage || !slices.EqualFunc(got, want, bytes.Equal) {
+		if _, got, damage := parseBlocks(raw, 2); damage || !slices.EqualFunc(got, want, bytes.Equal) {
 			t.Errorf("sectors %08b: got %d records and damage %v, want %d and none", written, len(got), damage, len(want))
 		}
 	}
 }
 
 func TestZeroedLastRecordIsDamage(t *testing.T) {
-	if _, _, damaged := parseBlocks(append(encodeBlocks(1, []byte("first")), make([]byte, pageSize)...)); !damaged {
+	if _, _, damaged := parseBlocks(append(encodeBlocks(1, []byte("first")), make([]byte, pageSize)...), 1); !damaged {
 		t.Error("damaged = false, want true")
 	}
 }

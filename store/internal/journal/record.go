@@ -2,20 +2,22 @@ package journal
 
 import (
 	"encoding/binary"
-
-	"github.com/klauspost/compress/s2"
+	"slices"
 
 	"outrider/store/internal/kv"
 	"outrider/store/internal/segment"
 )
 
 // A record holds the changes that one sync makes durable. It is stored as a list of entries,
-// each a kind, a key and a value, the last two preceded by their lengths as varints. The list is
-// compressed with S2, because the index's keys repeat the same IDs.
+// each a kind (1 byte), the length of the prefix that its key shares with the previous one (1 byte),
+// the rest of the key, and a value. The last two are preceded by their lengths as varints.
 type record struct {
 	layer
 	payloads []segment.Run
 }
+
+// recordVersion is the first byte of a record, so that none is empty.
+const recordVersion = 1
 
 // The kinds of entries.
 const (
@@ -32,40 +34,45 @@ func (r *record) payloadBytes() (sum int) {
 }
 
 func (r *record) encode() []byte {
-	b := make([]byte, 0, r.size+r.payloadBytes())
+	b := append(make([]byte, 0, r.size+r.payloadBytes()), recordVersion)
+	var previous []byte
+	add := func(kind byte, key, value []byte) {
+		shared := 0
+		for shared < min(len(key), len(previous), 0xff) && key[shared] == previous[shared] {
+			shared++
+		}
+		b = append(b, kind, byte(shared))
+		b = append(binary.AppendUvarint(b, uint64(len(key)-shared)), key[shared:]...)
+		b = append(binary.AppendUvarint(b, uint64(len(value))), value...)
+		previous = key
+	}
 	for _, c := range r.changes {
 		if c.deleted {
-			b = appendEntry(b, entryDelete, c.key, nil)
+			add(entryDelete, c.key, nil)
 		} else {
-			b = appendEntry(b, entrySet, c.key, c.value)
+			add(entrySet, c.key, c.value)
 		}
 	}
 	for _, p := range r.payloads {
-		place := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, p.Segment), p.Offset)
-		b = appendEntry(b, entryPayload, place, p.Frames)
+		add(entryPayload, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, p.Segment), p.Offset), p.Frames)
 	}
-	return s2.EncodeBetter(nil, b)
-}
-
-func appendEntry(b []byte, kind byte, key, value []byte) []byte {
-	b = append(b, kind)
-	b = append(binary.AppendUvarint(b, uint64(len(key))), key...)
-	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
+	return b
 }
 
 // parseRecord returns an empty record and false if body is malformed.
 func parseRecord(body []byte) (r record, ok bool) {
-	if n, err := s2.DecodedLen(body); err != nil || n > fileSize {
+	if len(body) == 0 || body[0] != recordVersion {
 		return record{}, false
 	}
-	b, err := s2.Decode(nil, body)
-	if err != nil {
-		return record{}, false
-	}
-	for len(b) > 0 {
+	var key []byte
+	for b := body[1:]; len(b) > 0; {
+		if len(b) < 2 || int(b[1]) > len(key) {
+			return record{}, false
+		}
 		kind := b[0]
-		key, rest, keyOK := cutField(b[1:])
+		suffix, rest, keyOK := cutField(b[2:])
 		value, rest, valueOK := cutField(rest)
+		key = slices.Concat(key[:b[1]], suffix)
 		b = rest
 		switch {
 		case !keyOK || !valueOK || len(key) == 0 || len(key) > kv.MaxKey:

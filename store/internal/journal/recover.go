@@ -25,8 +25,8 @@ func (d *DB) Recover() (lost bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("journal: read: %w", err)
 	}
-	generation, bodies, damaged := parseBlocks(raw)
-	if len(bodies) == 0 || generation < d.generation { // nothing was synced since the last checkpoint
+	generation, bodies, damaged := parseBlocks(raw, d.generation)
+	if len(bodies) == 0 { // nothing was synced since the last checkpoint
 		return d.exists && (damaged || raw == nil), nil
 	}
 	lost = damaged || generation > d.generation // the latter if the index has lost a checkpoint

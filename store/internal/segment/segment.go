@@ -189,6 +189,12 @@ func (l *Log) write(runs []Run) error {
 func (l *Log) writeSegment(runs []Run) error {
 	at := runs[0].Place
 	f, fresh, err := l.forWriting(at)
+	if vfs.Rotten(err) { // a journal's payloads must not be lost with the older ones, which neighbours send again
+		err = l.fs.Rename(l.name(at.Segment), l.name(at.Segment)+".damaged")
+		if err == nil {
+			f, fresh, err = l.forWriting(at)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("segment: append to %d: %w", at.Segment, err)
 	}
