@@ -23,6 +23,24 @@ func BenchmarkFootprintNoAES(b *testing.B) {
 	footprints(b)
 }
 
+// BenchmarkMemoryInUse reports the highest memory of two linked nodes with logged-in users,
+// sampled after each of 500 texts. BenchmarkLogins has the peak during the password hash.
+func BenchmarkMemoryInUse(b *testing.B) {
+	from, to, send := chattingPair(b)
+	var rss, anon float64
+	for b.Loop() {
+		for range 500 {
+			send()
+			for _, box := range []*scenario.Box{from, to} {
+				rss = max(rss, procNumber(b, box.Pid(), "status", "VmRSS:")/1024)
+				anon = max(anon, procNumber(b, box.Pid(), "status", "RssAnon:")/1024)
+			}
+		}
+	}
+	b.ReportMetric(rss, "rss-MB")
+	b.ReportMetric(anon, "anon-MB")
+}
+
 func footprints(b *testing.B) {
 	bin := Binary(b)
 	st, err := os.Stat(bin)

@@ -6,7 +6,7 @@
 //	s            that time, in seconds
 //	cpu-s        processor time of both nodes and of all commands
 //	rss-MB       the highest resident memory of any of them, in MiB
-//	syncthing-s  the time of syncthing, if it is installed
+//	syncthing-s  the time of syncthing, if it is installed; syncthing-cpu-s is its processor time
 //	nncp-s       the time of nncp, if it is installed
 //
 // With -v the steps are logged. OUTRIDER_BENCH_MIB changes the size from 1 GiB,

@@ -21,15 +21,15 @@ func TestMain(m *testing.M) {
 
 // figures are the sums of all runs.
 type figures struct {
-	runs            int
-	took, cpu, peer time.Duration
-	rss             float64
+	runs                     int
+	took, cpu, peer, peerCPU time.Duration
+	rss                      float64
 }
 
 // A peer is another program for the same job.
 type peer struct {
 	name, command string
-	move          func(*testing.B, cargo) time.Duration
+	move          func(*testing.B, cargo) (took, cpu time.Duration) // cpu is 0 if it is not measured
 }
 
 // race runs ours and then the peer, as often as the benchmark wants.
@@ -41,7 +41,9 @@ func race(b *testing.B, c cargo, p peer, ours func(*nodes, *figures)) {
 	for b.Loop() {
 		withNodes(b, func(n *nodes) { ours(n, &f) })
 		if beside {
-			f.peer += p.move(b, c)
+			took, cpu := p.move(b, c)
+			f.peer += took
+			f.peerCPU += cpu
 		}
 	}
 	runs := float64(f.runs)
@@ -51,6 +53,9 @@ func race(b *testing.B, c cargo, p peer, ours func(*nodes, *figures)) {
 	b.ReportMetric(f.rss, "rss-MB")
 	if beside {
 		b.ReportMetric(f.peer.Seconds()/runs, p.name+"-s")
+	}
+	if f.peerCPU > 0 {
+		b.ReportMetric(f.peerCPU.Seconds()/runs, p.name+"-cpu-s")
 	}
 }
 

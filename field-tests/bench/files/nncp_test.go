@@ -15,7 +15,7 @@ import (
 
 // nncp seals each file into its spool, moves the spool to a folder and from there
 // to the other spool, and opens what came. It uses no network.
-var nncp = peer{"nncp", "nncp-file", func(b *testing.B, c cargo) time.Duration {
+var nncp = peer{"nncp", "nncp-file", func(b *testing.B, c cargo) (time.Duration, time.Duration) {
 	ctx, cancel := context.WithTimeout(b.Context(), runLimit)
 	defer cancel()
 	dir := bench.Dir(b)
@@ -49,7 +49,7 @@ var nncp = peer{"nncp", "nncp-file", func(b *testing.B, c cargo) time.Duration {
 	run("b", "toss")
 	took := time.Since(start)
 	c.compare(b, at("out"))
-	return took
+	return took, 0
 }}
 
 var nncpKey = regexp.MustCompile(`(\w+): ([A-Z2-7]{52,})`)

@@ -53,7 +53,7 @@ func withNodes(b *testing.B, run func(*nodes)) {
 	})
 	run(n)
 	n.must(n.Stop())
-	for _, name := range []string{"a/store", "b/store", "stick", "out"} { // the profiles stay
+	for _, name := range []string{"a/db", "b/db", "stick", "out"} { // the profiles stay
 		n.must(os.RemoveAll(filepath.Join(n.dir, name)))
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 // syncthing has two instances share a folder. When they are connected the cargo is
 // moved into one and a scan is asked for; it syncs each file before it names it.
-var syncthing = peer{"syncthing", "syncthing", func(b *testing.B, c cargo) time.Duration {
+var syncthing = peer{"syncthing", "syncthing", func(b *testing.B, c cargo) (time.Duration, time.Duration) {
 	ctx, cancel := context.WithTimeout(b.Context(), runLimit)
 	defer cancel()
 	must := func(err error) {
@@ -33,10 +33,20 @@ var syncthing = peer{"syncthing", "syncthing", func(b *testing.B, c cargo) time.
 	ports, err := scenario.FreePorts("127.0.0.1", 4)
 	must(err)
 	from, to := newInstance(ctx, b, filepath.Join(dir, "a"), ports[:2]), newInstance(ctx, b, filepath.Join(dir, "b"), ports[2:])
+	var pids []int
+	spent := func() (sum time.Duration) {
+		for _, pid := range pids {
+			cpu, err := bench.CPU(pid)
+			must(err)
+			sum += cpu
+		}
+		return sum
+	}
 	for _, pair := range [][2]instance{{from, to}, {to, from}} {
-		stop, err := pair[0].start(pair[1])
+		pid, stop, err := pair[0].start(pair[1])
 		must(err)
 		defer stop()
+		pids = append(pids, pid)
 		must(scenario.Poll(ctx, "syncthing's folder to be idle", func() (bool, error) {
 			var st struct{ State string }
 			err := pair[0].call(ctx, "GET", "db/status?folder=f", &st)
@@ -53,12 +63,12 @@ var syncthing = peer{"syncthing", "syncthing", func(b *testing.B, c cargo) time.
 	shared := filepath.Join(from.folder(), c.name())
 	must(os.Rename(c.path, shared))
 	defer func() { must(os.Rename(shared, c.path)) }()
-	start := time.Now()
+	before, start := spent(), time.Now()
 	must(from.call(ctx, "POST", "db/scan?folder=f", nil))
 	must(scenario.Poll(ctx, "syncthing to deliver", func() (bool, error) { return c.arrived(to.folder()), nil }))
-	took := time.Since(start)
+	took, cpu := time.Since(start), spent()-before
 	c.compare(b, to.folder())
-	return took
+	return took, cpu
 }}
 
 // An instance is one syncthing.
@@ -92,18 +102,19 @@ const syncthingConfig = `<configuration version="36">
 <startBrowser>false</startBrowser><setLowPriority>false</setLowPriority>
 </options></configuration>`
 
-func (s instance) start(other instance) (stop func(), err error) {
+func (s instance) start(other instance) (pid int, stop func(), err error) {
 	conf := fmt.Sprintf(syncthingConfig, s.folder(), s.id, other.id, other.port, s.gui, s.key, s.port)
 	if err := os.WriteFile(filepath.Join(s.home, "config.xml"), []byte(conf), 0o600); err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	cmd := exec.Command("syncthing", "serve", "--home", s.home, "--no-browser", "--no-restart", "--no-upgrade", "--no-default-folder")
+	cmd.Env = append(os.Environ(), "STMONITORED=yes") // or a child process would do the work
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
 	if err := cmd.Start(); err != nil {
-		return nil, err
+		return 0, nil, err
 	}
-	return func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // it runs itself once more
+	return cmd.Process.Pid, func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Wait()
 	}, nil
 }
