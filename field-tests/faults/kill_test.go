@@ -161,6 +161,10 @@ func TestKillsLoseNothing(t *testing.T) {
 	watching, stopWatching := context.WithCancel(ctx)
 	defer stopWatching()
 	workers.Go(func() { p.watch(watching, l) })
+	// On a busy machine the kills can otherwise keep b from joining until they are over.
+	if err := scenario.Poll(ctx, "the first bundle to arrive", func() (bool, error) { return l.arrived() > 0, nil }); err != nil {
+		t.Fatal(err)
+	}
 
 	n := kills(t)
 	for i := range n {

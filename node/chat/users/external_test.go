@@ -33,11 +33,13 @@ func FakeHosts(t *testing.T, names ...string) (hosts []FakeHost) {
 	return hosts
 }
 
-// KeyOfMessage names the key that a sent message is encrypted with, or is zero if the user is locked.
+// KeyOfMessage names the key that a sent message is encrypted with. It is zero if the disk failed
+// before the encryption.
 func KeyOfMessage(s *Session, id chat.MessageID) (key envelope.Ref) {
 	s.ifUnlocked(func() {
-		b := must(s.hist.Get(id)).Sealed
-		key = envelope.Ref{Epoch: b.Epoch, Slot: b.Slot, Index: b.Index}
+		if b := must(s.hist.Get(id)).Sealed; b != nil {
+			key = envelope.Ref{Epoch: b.Epoch, Slot: b.Slot, Index: b.Index}
+		}
 	})
 	return key
 }
