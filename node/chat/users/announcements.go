@@ -32,12 +32,12 @@ type NewCredential struct {
 
 // NewCredentials returns the new ones among the user's own credentials, whose ids the caller
 // lists, and the devices that contacts have added since the user verified them.
-func NewCredentials(ctx context.Context, s *Session, own []string) ([]NewCredential, error) {
+func NewCredentials(ctx context.Context, s *Session, own []string) (_ []NewCredential, err error) {
 	ct := s.contacts
 	if err := ct.lock(); err != nil {
 		return nil, err
 	}
-	defer ct.mu.Unlock()
+	defer ct.mu.Finish(&err)
 	t := ct.hist.Begin()
 	out := ct.announce(t, ct.User, own)
 	for _, user := range ct.people.Verified() {
@@ -51,12 +51,12 @@ func NewCredentials(ctx context.Context, s *Session, own []string) ([]NewCredent
 }
 
 // AcceptOwnDevices keeps the given devices from being announced on a newly linked one.
-func AcceptOwnDevices(ctx context.Context, s *Session, ids []string) error {
+func AcceptOwnDevices(ctx context.Context, s *Session, ids []string) (err error) {
 	ct := s.contacts
 	if err := ct.lock(); err != nil {
 		return err
 	}
-	defer ct.mu.Unlock()
+	defer ct.mu.Finish(&err)
 	t := ct.hist.Begin()
 	ct.acceptDevices(t, ct.User, ids)
 	return ct.hist.CommitRows(ctx, t)
