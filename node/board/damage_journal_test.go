@@ -8,9 +8,9 @@ import (
 
 func TestADamagedJournalDoesNotCostTheIndex(t *testing.T) {
 	s, err := assess(backup.Report{BadBytes: 10, Files: []backup.File{
-		{Name: stateName, Size: 100},
-		{Name: indexDir + "/000001.sst", Size: 100},
-		{Name: journalFile, Size: 100, Missing: 10},
+		{Entry: backup.Entry{Name: stateName, Size: 100}},
+		{Entry: backup.Entry{Name: indexDir + "/000001.sst", Size: 100}},
+		{Entry: backup.Entry{Name: journalFile, Size: 100}, Missing: 10},
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -63,7 +63,7 @@ func Routes(f Fleet) (t httpd.Table) {
 			"expiry of its certificate. `named` says that an admin chose its name. `power` is `mains`, `battery`, " +
 			"`undervoltage` or `unknown`. A finding has `sentence` and `cure` if its node alone was asked. A report's " +
 			"`neighbours` are the ids of up to six nodes that it had heard in the previous five minutes; earlier releases " +
-			"report none.",
+			"report none. Its `storage_lock` is `passphrase`, `usb`, `tpm` or `unknown`, and is missing without a lock.",
 	})
 	t.Handle("GET /v1/nodes/pulse", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return f.Pulse(), nil })).Describe(httpd.Doc{
 		Summary: "Check this node's liveness", Response: wire.Pulse{},
