@@ -273,6 +273,7 @@ var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-un
 	"radio-down", "radio-setup", "radio-budget", "radio-garbled", "radio-alone", "radio-silence", "radio-silence-unsure", // node/doctor/packetradio_test.go, field-tests/radios
 	"core-pin", "core-gateway", "core-service", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"files-wait-disk", "files-wait-limit", "files-wait-elsewhere", "file-failed", // their warnings: node/filewaits_test.go
+	"storage-lock-missing",        // field-tests/capture TestPolicyRequiresALock
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
 	"archive-unpinned", "archive-ignored", "audience-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 
