@@ -123,12 +123,20 @@ func (ca *CA) TrustPackage(e Enrolment) ([]byte, error) {
 	return e.pack(name+"-trust", name, pref, datapkg.File{Path: name + "-ca.p12", Data: trust})
 }
 
+// defaultCopy starts the file name of a key store's copy for the client's default settings, which
+// pytak reads. ATAK imports the defaults first and deletes their files, so the connection needs
+// files of its own.
+const defaultCopy = "default-"
+
 // pack zips the settings and key stores in the client's layout.
 func (e Enrolment) pack(uid, name string, pref []byte, stores ...datapkg.File) ([]byte, error) {
 	if e.Layout == ForITAK {
 		return plainZip(append(stores, datapkg.File{Path: "config.pref", Data: pref})...)
 	}
 	files := append([]datapkg.File{{Path: name + ".pref", Data: pref}}, stores...)
+	for _, store := range stores {
+		files = append(files, datapkg.File{Path: defaultCopy + store.Path, Data: store.Data})
+	}
 	for i := range files {
 		files[i].Path = "certs/" + files[i].Path
 	}
@@ -193,20 +201,21 @@ type prefEntry struct {
 // certificate.
 func preferences(e Enrolment, trustName, clientName string) ([]byte, error) {
 	folder := "cert/" // where ATAK puts key stores that it imports
+	defaults := folder + defaultCopy
 	if e.Layout == ForITAK {
-		folder = ""
+		folder, defaults = "", ""
 	}
-	stores := func(index string) []prefEntry {
-		list := []prefEntry{textEntry("caLocation"+index, folder+trustName), textEntry("caPassword"+index, Password)}
+	stores := func(prefix, index string) []prefEntry {
+		list := []prefEntry{textEntry("caLocation"+index, prefix+trustName), textEntry("caPassword"+index, Password)}
 		if clientName != "" {
-			list = append(list, textEntry("certificateLocation"+index, folder+clientName), textEntry("clientPassword"+index, Password))
+			list = append(list, textEntry("certificateLocation"+index, prefix+clientName), textEntry("clientPassword"+index, Password))
 		}
 		return list
 	}
 	streams := append([]prefEntry{
 		{"count", "class java.lang.Integer", "1"}, textEntry("description0", "Outrider "+e.Node), trueEntry("enabled0"),
 		textEntry("connectString0", e.Host+":"+strconv.Itoa(int(e.StreamPort))+":ssl"),
-	}, stores("0")...)
+	}, stores(folder, "0")...)
 	var profile Profile
 	if e.Profile != nil {
 		profile = *e.Profile
@@ -216,7 +225,7 @@ func preferences(e Enrolment, trustName, clientName string) ([]byte, error) {
 	} else {
 		profile.Callsign = cmp.Or(profile.Callsign, e.Callsign)
 	}
-	return prefsFile(prefsSet{"1", "cot_streams", streams}, prefsSet{"1", appPreferences, append(stores(""), profile.entries(e.Host)...)})
+	return prefsFile(prefsSet{"1", "cot_streams", streams}, prefsSet{"1", appPreferences, append(stores(defaults, ""), profile.entries(e.Host)...)})
 }
 
 func prefsFile(groups ...prefsSet) ([]byte, error) {

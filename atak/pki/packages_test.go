@@ -26,10 +26,10 @@ func TestPackagesAreLaidOutForTheirClient(t *testing.T) {
 		files      string
 		has, lacks string // of the settings
 	}{
-		{"", ca.ConnectionPackage, "MANIFEST/manifest.xml certs/X-ca.p12 certs/X.p12 certs/X.pref", ">cert/X.p12<", "enrollFor"},
+		{"", ca.ConnectionPackage, "MANIFEST/manifest.xml certs/X-ca.p12 certs/X.p12 certs/X.pref certs/default-X-ca.p12 certs/default-X.p12", ">cert/X.p12<", "enrollFor"},
 		{ForITAK, ca.ConnectionPackage, "X-ca.p12 X.p12 config.pref", ">X.p12<", "cert/"},
 		{ForTool, ca.ConnectionPackage, "ca.pem client.key client.pem", "", "<"},
-		{ForATAK, ca.TrustPackage, "MANIFEST/manifest.xml certs/X-ca.p12 certs/X.pref", "enrollForCertificateWithTrust0", "certificateLocation"},
+		{ForATAK, ca.TrustPackage, "MANIFEST/manifest.xml certs/X-ca.p12 certs/X.pref certs/default-X-ca.p12", "enrollForCertificateWithTrust0", "certificateLocation"},
 		{ForITAK, ca.TrustPackage, "X-ca.p12 config.pref", ">X-ca.p12<", "certificateLocation"},
 		{ForTool, ca.TrustPackage, "ca.pem", "", "<"},
 	} {
@@ -72,7 +72,7 @@ func TestL03ConnectionPackage(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, err := datapkg.Check(bytes.NewReader(b), int64(len(b)))
-	if err != nil || len(m.Entries) != 3 {
+	if err != nil || len(m.Entries) != 5 {
 		t.Fatalf("%+v, %v", m, err)
 	}
 	pref, err := preferences(Enrolment{Credential: cred, Callsign: "alpha <1>", Node: "eagle", Host: "192.0.2.1", StreamPort: 8089}, "a-ca.p12", "a.p12")
