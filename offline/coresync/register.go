@@ -88,6 +88,9 @@ func (e *Edge) keepRegistered(s *session) {
 		proofs := m.Proofs()
 		if !slices.EqualFunc(proofs, confirmed, bytes.Equal) {
 			if err := s.register(m, proofs); err != nil {
+				if errors.Is(err, errNotRegistered) && delay == retryWait {
+					e.log.Warn("the core does not take the network's revocations", "err", err)
+				}
 				e.log.Debug("the core has not taken the network's revocations; retrying", "err", err)
 				delay = min(2*delay, fullRetryMax)
 				continue
