@@ -86,7 +86,7 @@ func signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.
 		cert, err := d.signRequest(r)
 		if err == nil {
 			w.Header().Set("Cache-Control", "no-store")
-			err = answer(w, r, cert, d.CA)
+			err = answer(w, r, cert, d.caOf(passwordOf(r)))
 		}
 		if err != nil {
 			d.refuse(w, err)

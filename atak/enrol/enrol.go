@@ -48,6 +48,10 @@ var ErrVoid = errors.New("the one-time password is wrong, used or expired; get a
 type Invitation struct {
 	For    string          // whom it is for; a newer invitation with the same value replaces this one if it is unused
 	Server tls.Certificate // the certificate that the listener presents from now on
+	// ServerFor, if not nil, replaces Server and chooses a certificate for each connection.
+	ServerFor func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	// CA, if not nil, is what the client gets in place of Door.CA.
+	CA *x509.Certificate
 	// Issue creates and activates the client's certificate. It is not called again after it has
 	// succeeded.
 	Issue func(crypto.PublicKey) (*x509.Certificate, error)
@@ -64,7 +68,7 @@ type Door struct {
 
 	mu            sync.Mutex
 	by            map[[32]byte]*pending // by the hash of the password
-	cert          *tls.Certificate
+	certFor       func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	server        *http.Server // nil while the port is closed
 	closeListener func() error
 	at            net.Addr
@@ -82,7 +86,10 @@ type pending struct {
 func (d *Door) Invite(inv Invitation) (password string, at net.Addr, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cert = &inv.Server
+	d.certFor = inv.ServerFor
+	if server := inv.Server; d.certFor == nil {
+		d.certFor = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &server, nil }
+	}
 	if err := d.open(); err != nil {
 		return "", nil, err
 	}
@@ -115,10 +122,10 @@ func (d *Door) open() error {
 	}
 	conf := &tls.Config{
 		MinVersion: tls.VersionTLS12, // clients send no certificate here, and both versions encrypt the rest
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			return d.cert, nil
+			return d.certFor(hello)
 		},
 	}
 	server := &http.Server{
@@ -177,6 +184,16 @@ func (d *Door) profileOf(password string) func() ([]byte, error) {
 		return p.Profile
 	}
 	return nil
+}
+
+// caOf returns the CA certificate for the client that has a password.
+func (d *Door) caOf(password string) *x509.Certificate {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p := d.by[keyOf(password)]; p != nil && p.CA != nil {
+		return p.CA
+	}
+	return d.CA
 }
 
 // sign issues the certificate for a password. A repeated request for the same key gets the same

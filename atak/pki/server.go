@@ -164,16 +164,15 @@ func (ca *CA) ServerCertificate(hosts []string) (tls.Certificate, error) {
 // certificateFor returns a tls.Config.GetCertificate. Of the machine's own addresses a certificate
 // names only the one that the client dialled, so it stays the same when other interfaces come and go.
 func (ca *CA) certificateFor(hosts []string, own []net.Addr, tls12 bool) func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	fixed := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
-		return slices.ContainsFunc(own, func(a net.Addr) bool {
-			n, ok := a.(*net.IPNet)
-			return ok && !n.IP.IsLoopback() && n.IP.Equal(net.ParseIP(host))
-		})
-	})
+	fixed := withoutInterfaces(hosts, own)
 	return func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		names := hosts
 		if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && local.IP != nil {
-			names = append(slices.Clip(fixed), local.IP.String())
+			names, _ = ca.server.sharedNames(fixed)
+			names = append(names, local.IP.String())
+			if slices.Contains(hosts, hello.ServerName) {
+				names = append(names, hello.ServerName)
+			}
 		}
 		cert, err := ca.serverCertificate(names, false)
 		anyName := *hello

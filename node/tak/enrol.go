@@ -48,7 +48,11 @@ func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient,
 	at.Credential = g.cred
 	at.Callsign = g.name
 	at.Profile = &profile
-	pkg, err := b.ca.ConnectionPackage(at)
+	ca, err := b.caFor(at.Host)
+	if err != nil {
+		return nil, TAKClient{}, err
+	}
+	pkg, err := ca.ConnectionPackage(at)
 	if err == nil {
 		err = b.keep(g)
 	}
@@ -145,6 +149,12 @@ func (b *Bridge) enrolment(host, layout string) (atak.Enrolment, error) {
 	host, err := b.clientHost(host)
 	stream, _ := b.node.Settings.ATAKAddrs()
 	return atak.Enrolment{Node: strings.TrimSpace(b.node.Node.Short()), Host: host, StreamPort: stream.Port(), Layout: atak.Layout(layout)}, err
+}
+
+// caFor returns the CA with the name constraints for a client that dials host.
+func (b *Bridge) caFor(host string) (*atak.CA, error) {
+	stream, _ := b.node.Settings.ATAKAddrs()
+	return b.ca.ConstrainedFor(host, b.node.hostsOf(stream.Addr().AsSlice()))
 }
 
 // serialLength is the length of a certificate's serial number in hexadecimal, which is the name

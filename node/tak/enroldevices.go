@@ -3,12 +3,14 @@ package tak
 import (
 	"context"
 	"crypto"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"net"
 	"slices"
 	"time"
 
+	"outrider/atak"
 	"outrider/atak/enrol"
 	"outrider/mesh/identity"
 	"outrider/node/api/devices"
@@ -58,7 +60,11 @@ func (b *Bridge) Trust(host, layout string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.ca.TrustPackage(e)
+	ca, err := b.caFor(e.Host)
+	if err != nil {
+		return nil, err
+	}
+	return ca.TrustPackage(e)
 }
 
 // Package is like Enroll, with the web app's types.
@@ -79,16 +85,20 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
-	server, err := b.ca.ServerCertificate(append(b.node.hostsOf(b.node.Settings.ATAKEnrollAddr().Addr().AsSlice()), e.Host))
+	ca, err := b.caFor(e.Host)
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
-	trust, err := b.ca.TrustPackage(e)
+	server, err := b.enrolmentCertificate(ca, e.Host)
+	if err != nil {
+		return wire.TAKInvitation{}, err
+	}
+	trust, err := ca.TrustPackage(e)
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
 	profile := func() ([]byte, error) { return b.enrolmentProfile(g, e.Host) }
-	password, at, err := b.door.Invite(enrol.Invitation{For: g.user.String(), Server: server, Profile: profile, Issue: func(key crypto.PublicKey) (*x509.Certificate, error) {
+	password, at, err := b.door.Invite(enrol.Invitation{For: g.user.String(), ServerFor: server, CA: ca.Certificate(), Profile: profile, Issue: func(key crypto.PublicKey) (*x509.Certificate, error) {
 		if !b.grantIsValid(g) {
 			return nil, enrol.ErrVoid
 		}
@@ -111,6 +121,20 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 		ID: g.cred.Serial, Name: g.name, Token: password, Host: e.Host, Port: at.(*net.TCPAddr).Port, Expires: expires, Trust: trust, OtherHosts: b.node.otherHosts(e.Host),
 		Link: enrol.Link(e.Host, e.StreamPort, g.name, password), ITAK: enrol.ITAK("Outrider "+e.Node, e.Host, e.StreamPort),
 	}, nil
+}
+
+// enrolmentCertificate returns what the enrolment port presents to a client that trusts ca and dials host.
+func (b *Bridge) enrolmentCertificate(ca *atak.CA, host string) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
+	hosts := append(b.node.hostsOf(b.node.Settings.ATAKEnrollAddr().Addr().AsSlice()), host)
+	if len(ca.Certificate().PermittedIPRanges) == 0 {
+		cert, err := b.ca.ServerCertificate(hosts)
+		return func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &cert, nil }, err
+	}
+	conf, err := b.ca.TLSConfig(hosts, false)
+	if err != nil {
+		return nil, err
+	}
+	return conf.GetCertificate, nil
 }
 
 // grantIsValid reports whether the user may still act, and has not changed the password since the grant

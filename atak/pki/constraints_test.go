@@ -1,0 +1,78 @@
+package pki
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"outrider/field-tests/tier"
+)
+
+const hotspot = "10.42.7.1"
+
+func interfaces(addrs ...string) (own []net.Addr) {
+	for _, a := range addrs {
+		own = append(own, &net.IPNet{IP: net.ParseIP(a)})
+	}
+	return own
+}
+
+func verify(leaf, anchor *x509.Certificate, host string) error {
+	roots := x509.NewCertPool()
+	roots.AddCert(anchor)
+	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: host})
+	return err
+}
+
+func TestAClientsCACertifiesOnlyItsNode(t *testing.T) {
+	tier.Needs(t, "openssl")
+	ca, dir := open(t), t.TempDir()
+	given := must(ca.constrainedFor(hotspot, []string{hotspot, "node.example"}, interfaces(hotspot, "fd00::7")))
+	if given.ID() != ca.ID() {
+		t.Errorf("ID = %s, want %s", given.ID(), ca.ID())
+	}
+	save := func(name string, cert *x509.Certificate) string {
+		path := filepath.Join(dir, name)
+		must(0, os.WriteFile(path, pemFile(name, "CERTIFICATE", cert.Raw).Data, 0o600))
+		return path
+	}
+	for host, want := range map[string]bool{
+		hotspot: true, "fd00::7": true, "node.example": true,
+		"10.42.8.1": false, "fd00::8": false, "outrider-abcdef.local": false, "hq.example": false,
+	} {
+		leaf := must(ca.ServerCertificate([]string{host})).Leaf
+		if err := verify(leaf, given.cert, host); (err == nil) != want {
+			t.Errorf("Go at %s: got %v, want trusted = %t", host, err, want)
+		}
+		out, err := exec.CommandContext(t.Context(), "openssl", "verify",
+			"-CAfile", save("given", given.cert), "-untrusted", save("chain", ca.cert), save("leaf", leaf)).CombinedOutput()
+		if (err == nil) != want {
+			t.Errorf("OpenSSL at %s: got %s, want trusted = %t", host, out, want)
+		}
+	}
+}
+
+func TestClientsStayConnectedWhenOtherAddressesChange(t *testing.T) {
+	dir := t.TempDir()
+	shown := func(hosts []string, own []net.Addr, at, name string) *x509.Certificate {
+		get := must(OpenCA(dir)).certificateFor(hosts, own, false)
+		return must(get(&tls.ClientHelloInfo{Conn: dialled{ip: at}, ServerName: name})).Leaf
+	}
+	hosts, own := []string{"127.0.0.1", hotspot, "192.0.2.5"}, interfaces("127.0.0.1", hotspot, "192.0.2.5")
+	before := shown(hosts, own, hotspot, "")
+	direct := must(must(OpenCA(dir)).constrainedFor(hotspot, hosts, own))
+	byName := must(must(OpenCA(dir)).constrainedFor("node.example", hosts, own))
+
+	hosts, own = []string{"127.0.0.1", hotspot, "node.example", "203.0.113.9"}, interfaces("127.0.0.1", hotspot, "192.0.2.6")
+	after := shown(hosts, own, hotspot, "")
+	if err := verify(after, direct.cert, hotspot); err != nil || !after.Equal(before) {
+		t.Errorf("at the hotspot: got %v and the same certificate = %t, want no error and true", err, after.Equal(before))
+	}
+	if err := verify(shown(hosts, own, "192.0.2.6", "node.example"), byName.cert, "node.example"); err != nil {
+		t.Errorf("by name at a new address: got %v, want no error", err)
+	}
+}

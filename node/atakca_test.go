@@ -1,0 +1,46 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"testing"
+
+	"outrider/field-tests/takclient"
+	"outrider/field-tests/wait"
+)
+
+func TestTAKPackagesHaveAConstrainedCA(t *testing.T) {
+	h, _, _ := founded(t)
+	r := up(t, h, withBridge(t))
+	var id takclient.Identity
+	wait.NoError(t, "a package", func() (err error) {
+		code, pkg := r.post("/v1/atak/clients", `{"name":"`+aliceName+`","password":"`+alicePassword+`","host":"127.0.0.1"}`)
+		if code != http.StatusCreated {
+			return fmt.Errorf("%d %s", code, pkg)
+		}
+		id, err = takclient.Import(pkg)
+		return err
+	})
+	stream, _ := r.cfg.ATAKAddrs()
+	var ca *x509.Certificate
+	wait.NoError(t, "a verified connection", func() error {
+		conn, err := tls.Dial("tcp", stream.String(), &tls.Config{Certificates: []tls.Certificate{id.Cert}, RootCAs: id.CA})
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		ca = conn.ConnectionState().VerifiedChains[0][1]
+		return nil
+	})
+	coversOther := func(n *net.IPNet) bool { return n.Contains(net.ParseIP("203.0.113.9")) }
+	if len(ca.PermittedIPRanges) == 0 || slices.ContainsFunc(ca.PermittedIPRanges, coversOther) {
+		t.Errorf("the CA permits %v, want only the node's addresses", ca.PermittedIPRanges)
+	}
+	if err := r.down(); err != nil {
+		t.Error(err)
+	}
+}
