@@ -30,6 +30,8 @@ type Opened struct {
 	// opened before. The sender's device was copied or rolled back: show both,
 	// raise an alarm. The epoch is due for refresh by now.
 	Clone bool
+	// ReportTo is the conversation of a report, as its sender names it. It is zero in a message of an epoch.
+	ReportTo identity.Conversation
 
 	digest digest
 }

@@ -31,6 +31,8 @@ const (
 	DomainCompact       Domain = "compact-message" // inner message in the compact form, by a device
 	DomainEpoch         Domain = "epoch"           // start of an epoch, by a device
 	DomainJoint         Domain = "joint"           // what one device says in a joint message
+	DomainReportGrant   Domain = "report-grant"    // key of a tracker, by a device
+	DomainReport        Domain = "report"          // position or alarm, by such a key
 	DomainMember        Domain = "gossip-member"   // gossip metadata, by a node
 	DomainBroadcast     Domain = "broadcast"       // frame on a broadcast channel, by a node
 	DomainNetWord       Domain = "net-word"        // what a node says on a push-to-talk net, by the node
@@ -110,6 +112,8 @@ const (
 	LabelCompactMAC    Label = "compact-mac"      // HMAC prefix, from a message key
 	LabelCompactCipher Label = "compact-cipher"   // from a message key
 	LabelWrapPurge     Label = "wrap-purge"       // from a wrap secret
+	LabelReportSeal    Label = "report-seal"      // HPKE export
+	LabelReportID      Label = "report-id"        // SHA-256 prefix
 	LabelFileKey       Label = "file-key"         // from a file's random key
 	labelChaCha        Label = "chacha20"         // from a key for bulk data
 	LabelFileLeaf      Label = "file-leaf"        // AAD prefix of a leaf

@@ -48,6 +48,8 @@ const (
 	// KindArchiveFeed means that the device's node lists its messages for the archive, and
 	// accepts such lists.
 	KindArchiveFeed format.Type = 61
+	// KindReports means that the device reads the reports of trackers (envelope.Report).
+	KindReports format.Type = 62
 
 	// KindFetched is the kind of receipt (Tick.Kind) for messages that a client has fetched.
 	// See ClientReport.
@@ -76,7 +78,7 @@ var Understood = withFileKinds(
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
 	uint64(KindCalls), uint64(KindChangeAlerts),
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
-	uint64(KindBorder), uint64(KindArchiveFeed),
+	uint64(KindBorder), uint64(KindArchiveFeed), uint64(KindReports),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
 	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact),
 )

@@ -71,7 +71,7 @@ func (ib *inbox) deferForPolicy(m *envelope.Opened) bool {
 	if !isVisible(m.Inner.Type) {
 		return false
 	}
-	r := history.Record{Kind: ib.epochs.OfEpoch(m.Epoch).Kind}
+	r := history.Record{Kind: ib.epochs.OfMessage(m).Kind}
 	if ib.Cfg.Policies.Policy(ib.User).Bot != "" && r.FillContent(m.Inner) != nil {
 		return false // the message is dropped later, as malformed
 	}

@@ -341,8 +341,7 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		ib.Cfg.Log.Info("chat: an epoch waits that has an archive user as a member", "bundle", ev.ID)
 		o.later = append(o.later, ev)
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
-		ib.Cfg.Log.Debug("chat: dropped an epoch start that cannot be decrypted", "bundle", ev.ID, "err", err)
-		o.done = append(o.done, ev)
+		ib.openReport(ctx, o, ev, b)
 	default:
 		ib.deferEpochStart(o, ev, err)
 	}

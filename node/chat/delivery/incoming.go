@@ -193,7 +193,7 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 	if ic.stamps.Passed(m.Inner) == 0 && ic.Cfg.Agent.Unaged(ev.ID) {
 		r.Run = ic.naps.Began() - 1 // its time began before this run
 	}
-	c := ic.epochs.OfEpoch(m.Epoch)
+	c := ic.epochs.OfMessage(m)
 	if c.IsZero() && m.User == ic.User {
 		c = identity.With(ic.User) // a note
 	} else if c.IsZero() {

@@ -73,6 +73,9 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 	st, _ := qu.epochs.Standing.Of(m.Device)
 	r.OldKey, r.Arch.LateKey = st != standing.None, st > standing.InTime
 	r.Arch.To, r.Arch.Kind = qu.epochs.OtherThan(m.Epoch, m.User)
+	if !m.ReportTo.IsZero() {
+		r.Arch.To, r.Arch.Kind = m.ReportTo.ID, m.ReportTo.Kind
+	}
 	switch m.Inner.Type {
 	case content.TypeRecall:
 		rec, err := content.ParseRecall(m.Inner.Body)

@@ -379,6 +379,9 @@ type Config struct {
 	// Calls takes a step of a call that peer has told user. As Notify it must
 	// not block and must not call back; nil: steps are dropped.
 	Calls func(user, peer identity.UserID, c CallSignal)
+	// Emergency returns the item that stands for a tracker's alarm, whose position may be nil.
+	// Without it, such alarms stay unopened.
+	Emergency func(number uint64, name string, l *Location, sent time.Time) (ItemDraft, error)
 	// CallAddress is where this node takes media, for the archive; may be nil.
 	CallAddress func() netip.AddrPort
 	// Restored is when the node's folder was put back from a copy; zero: never.
