@@ -53,6 +53,8 @@ type Doors struct {
 	// Unlinker returns a function that removes a device without an admin, or nil if the device
 	// cannot be removed that way. Unlinker itself may be nil.
 	Unlinker func(roster.Device) func() error
+	// NodeName returns the name of a linked device's node, or "". It may be nil.
+	NodeName func(roster.Device) string
 	// OpenKeys checks a user's password as a login does, counting wrong ones. If it is nil,
 	// nothing counts them.
 	OpenKeys func(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error)

@@ -28,7 +28,11 @@ func (a *Accounts) Credentials(user identity.UserID) (out []credentials.Credenti
 	for _, d := range a.office.Roster.Devices(user) {
 		if a.Unlinker != nil {
 			if end := a.Unlinker(d); end != nil {
-				add(wire.Credential{ID: d.ID.String(), Kind: wire.CredentialDevice, Linked: true, Expires: wire.At(d.Chain.Until())}, end)
+				c := wire.Credential{ID: d.ID.String(), Kind: wire.CredentialDevice, Linked: true, Expires: wire.At(d.Chain.Until())}
+				if a.NodeName != nil {
+					c.Label = a.NodeName(d)
+				}
+				add(c, end)
 				continue
 			}
 		}

@@ -149,6 +149,7 @@ func TestAStolenPasswordIsNoticedAndChanged(t *testing.T) {
 
 	own.Shows("#announcements a", "Not me")
 	own.Must(own.Show(rig.Eval[string](own, `document.querySelector('#announcements a').href`), "the form", `!!document.querySelector('#door-old')`))
+	own.Shows("#door-ending", "Ends: your device")
 	own.Must(own.Fill("#door-old", scenario.UserPassword))
 	for _, field := range []string{"#door-password", "#door-again"} {
 		own.Must(own.Fill(field, "a password that only he knows"))

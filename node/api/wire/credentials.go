@@ -20,7 +20,7 @@ const (
 type Credential struct {
 	ID      string `json:"id"`
 	Kind    string `json:"kind"`
-	Label   string `json:"label,omitempty"`   // of an API token
+	Label   string `json:"label,omitempty"`   // of a token, or the node that the account was linked from
 	Scope   string `json:"scope,omitempty"`   // of an API token: names separated by spaces
 	Current bool   `json:"current,omitempty"` // the caller's own session, or the device on this node
 	Linked  bool   `json:"linked,omitempty"`  // a device that the user can end without an admin

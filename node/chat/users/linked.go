@@ -58,3 +58,32 @@ func (l *linkedDevices) AddRevocations(more map[identity.DeviceID][]byte) (err e
 	}
 	return l.recs.PutRecord(recRevocations, raw)
 }
+
+// recLinkedFrom, followed by a device, names the record of the node that this device was linked from.
+const recLinkedFrom = "linked-from/"
+
+// SetLinkSource records that this device was linked from a device on the given node.
+func SetLinkSource(s *Session, device identity.DeviceID, node identity.NodeID) (err error) {
+	if err := s.lock(); err != nil {
+		return err
+	}
+	defer s.mu.Finish(&err)
+	raw, err := identity.Marshal(node)
+	if err != nil {
+		return err
+	}
+	return s.parts.Recs.PutRecord(recLinkedFrom+device.String(), raw)
+}
+
+// LinkSourceName returns the name of the node that SetLinkSource recorded for a device, or "".
+func LinkSourceName(s *Session, device identity.DeviceID) string {
+	if s.lock() != nil {
+		return ""
+	}
+	defer s.mu.Unlock()
+	var node identity.NodeID
+	if !s.parts.Recs.Read(recLinkedFrom+device.String(), &node) {
+		return ""
+	}
+	return s.Cfg.Roster.NodeName(node)
+}

@@ -24,6 +24,9 @@ type grant struct {
 	Seed        [32]byte                     `cbor:"1,keyasint"` // of the user key
 	Revocations map[identity.DeviceID][]byte `cbor:"2,keyasint"`
 	TAK         bool                         `cbor:"3,keyasint,omitempty"`
+	Device      identity.DeviceID            `cbor:"4,keyasint"` // that grants; zero from release 3
+
+	from identity.NodeID // set by the recipient
 }
 
 // An account is a logged-in user as the source of an offer.
@@ -49,7 +52,7 @@ func (a account) grant(ctx context.Context, password []byte) (*grant, error) {
 		return nil, err
 	}
 	issued, _ := a.node.TAK.Credentials(a.session.User) // only decides whether a package is offered
-	g := &grant{Seed: keys.User.Seed(), TAK: slices.ContainsFunc(issued, func(c credentials.Credential) bool { return c.Kind == wire.CredentialTAK })}
+	g := &grant{Seed: keys.User.Seed(), Device: a.session.Device, TAK: slices.ContainsFunc(issued, func(c credentials.Credential) bool { return c.Kind == wire.CredentialTAK })}
 	if g.Revocations, err = a.session.Revocations(); err == nil {
 		g.Revocations[a.session.Device], err = a.node.presign(keys)
 	}
@@ -116,7 +119,7 @@ func (d Deps) ensureDevice(ctx context.Context, u home.NewUser) (created bool, e
 	return true, d.Home.ReplaceKeys(ctx, u)
 }
 
-// acceptDevices keeps a new device from announcing those that it was linked from.
+// acceptDevices keeps a new device from announcing those that it was linked from, and records the node.
 func (d Deps) acceptDevices(user identity.UserID, g *grant) {
 	var ids []string
 	for id := range g.Revocations {
@@ -124,6 +127,7 @@ func (d Deps) acceptDevices(user identity.UserID, g *grant) {
 	}
 	if session, ok := d.Chat.Session(user); ok {
 		_ = users.AcceptOwnDevices(context.Background(), session, ids) // at worst they are announced
+		_ = users.SetLinkSource(session, g.Device, g.from)             // at worst it is listed without a name
 	}
 }
 

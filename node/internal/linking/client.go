@@ -128,7 +128,11 @@ func (c *client) provePassword(ctx context.Context, enc []byte, exchange spake, 
 // requestGrant sends m under the session key, whose HPKE encapsulation is enc.
 func (c *client) requestGrant(ctx context.Context, enc []byte, m message) (verdict message, err error) {
 	frame := seal(c.code.key(), kindRedeem, message{Key: enc, Data: seal(c.session, kindRedeem, m)})
-	return c.exchange(ctx, searchTime, frame, c.session, func(m message) bool { return m.Refused != 0 || m.Grant != nil })
+	verdict, err = c.exchange(ctx, searchTime, frame, c.session, func(m message) bool { return m.Refused != 0 || m.Grant != nil })
+	if verdict.Grant != nil {
+		verdict.Grant.from = c.peer
+	}
+	return verdict, err
 }
 
 // rate is that of the route in bit/s. While there is none, a slow radio is assumed.

@@ -284,3 +284,12 @@ func (s *Service) Unlinker(device roster.Device) func() error {
 		return revoke()
 	}
 }
+
+// NodeName returns the name of a device's node if the account was linked from there, or "".
+func (s *Service) NodeName(device roster.Device) string {
+	session, ok := s.node.Chat.Session(device.User)
+	if !ok {
+		return ""
+	}
+	return users.LinkSourceName(session, device.ID)
+}

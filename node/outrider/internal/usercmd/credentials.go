@@ -3,6 +3,7 @@ package usercmd
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -135,4 +136,27 @@ TAK certificates.`,
 	}
 	cli.PasswordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
+}
+
+// warnOfEnding lists what a password change is about to end.
+func warnOfEnding(ctx context.Context, a *cli.App, list []wire.Credential, endAll bool) {
+	var p wire.Policy
+	if c, err := a.Client(); err == nil && !endAll {
+		_, _ = c.Call(ctx, http.MethodGet, "/v1/policy", nil, &p) // the change itself reports a failure
+	}
+	if endAll || p.Switches != nil && p.Switches.Settings["hardened"].Value == "on" {
+		fmt.Fprint(a.Err, endingText(list))
+	}
+}
+
+func endingText(list []wire.Credential) (text string) {
+	for _, c := range list {
+		switch {
+		case c.Linked:
+			text += fmt.Sprintf("this ends your device %s on %s, which then gets no messages\n", cli.Clean(c.ID), cli.Clean(cmp.Or(c.Label, "another node")))
+		case c.Kind == wire.CredentialAPIToken, c.Kind == wire.CredentialPhoneApp, c.Kind == wire.CredentialTAK, c.Kind == wire.CredentialGateway:
+			text += fmt.Sprintf("this ends %s %s\n", c.Kind, cli.Clean(cmp.Or(c.Label, c.ID)))
+		}
+	}
+	return text
 }

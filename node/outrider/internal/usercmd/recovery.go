@@ -152,6 +152,8 @@ Only a new key (outrider user code) stops them from impersonating you.`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitBusy),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			before := ownCredentials(cmd.Context(), a)
+			warnOfEnding(cmd.Context(), a, before, endAll)
 			old, err := a.Password(cmd.Context(), oldFile, "Current password")
 			if err != nil {
 				return err
@@ -161,7 +163,6 @@ Only a new key (outrider user code) stops them from impersonating you.`,
 				return err
 			}
 			q := wire.NewPassword{Old: string(old), Password: string(p), EndSheet: endSheet, EndAll: endAll}
-			before := ownCredentials(cmd.Context(), a)
 			return a.Do(cmd.Context(), http.MethodPost, "/v1/password", q, nil, func() {
 				a.Printf("the password is changed\n")
 				showRemainingAccess(a, before, ownCredentials(cmd.Context(), a))

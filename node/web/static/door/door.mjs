@@ -7,7 +7,7 @@ import { chooseLanguage, say } from './words.mjs';
 import { call } from './calls.mjs';
 import { away, field, form, mend, newPassword, screen } from './forms.mjs';
 import { invitationForm } from './invitation.mjs';
-import { changePassword, hardened } from './remaining.mjs';
+import { changePassword, ending, hardened } from './remaining.mjs';
 
 const root = document.getElementById('door');
 
@@ -97,6 +97,10 @@ async function showAccount() {
   const password = newPassword('');
   const forced = await hardened();
   const endAll = h('input', { type: 'checkbox', id: 'door-end-all', checked: true, disabled: forced });
+  const ends = h('ul', { id: 'door-ending', class: 'quiet' });
+  const listEnding = async () => replace(ends, (await ending()).map((line) => h('li', line)));
+  await listEnding();
+  endAll.addEventListener('change', () => { ends.hidden = !endAll.checked; });
   const seen = h('input', { type: 'checkbox', id: 'door-end-sheet', checked: forced, disabled: forced });
   const outcome = h('span');
   const done = h('p', { class: 'notice', id: 'door-changed', role: 'status', hidden: true }, icon('key'), outcome);
@@ -104,9 +108,10 @@ async function showAccount() {
   const sheet = h('div', { id: 'door-sheet' });
   show(say('account.title'),
     form('door-form', say('account.change'), [h('h2', { class: 'door-noprint' }, say('account.change')), field('door-old', say('account.old'), old), ...password.fields,
-      h('label', { class: 'check', for: 'door-end-all' }, endAll, h('span', say('account.end_all'))),
+      h('label', { class: 'check', for: 'door-end-all' }, endAll, h('span', say('account.end_all'))), ends,
       h('label', { class: 'check', for: 'door-end-sheet' }, seen, h('span', say('account.end_sheet'))), done], async () => {
       outcome.textContent = await changePassword({ old: old.value, password: password.value(), end_all: endAll.checked, end_sheet: seen.checked });
+      await listEnding();
       done.hidden = false;
     }),
     form('door-sheet-form', say('account.sheet_make'), [h('h2', say('account.sheet')), h('p', { class: 'quiet' }, say('account.sheet_intro')), field('door-own', say('account.old'), own)], async () => {

@@ -1,9 +1,9 @@
 // @ts-check
-// What a password change has left with access to the account, and what it has cost.
+// What a password change will end, and what it has left with access to the account.
 import { call } from './calls.mjs';
 import { say } from './words.mjs';
 
-/** @typedef {{kind: string, current?: boolean}} Credential */
+/** @typedef {{id: string, kind: string, label?: string, linked?: boolean, current?: boolean}} Credential */
 
 /** Returns none after an error, which must not fail the change. @returns {Promise<Credential[]>} */
 const credentials = () => call('GET', '/credentials').then((answer) => answer.credentials, () => []);
@@ -27,3 +27,13 @@ export async function changePassword(request) {
 
 /** Reports whether the network is hardened, so that a new password ends everything anyway. */
 export const hardened = () => call('GET', '/policy').then((policy) => Boolean(policy.switches?.settings?.hardened), () => false);
+
+/** Returns a line for each device, token, app and TAK certificate that `end_all` ends. */
+export async function ending() {
+  return (await credentials()).flatMap((c) => {
+    const id = c.id.slice(0, 8);
+    if (c.linked) return c.label ? say('account.ends_home', { node: c.label }) : say('account.ends_device', { id });
+    if (c.kind === 'tak' || c.kind === 'tak_gateway') return say('account.ends', { what: `TAK ${id}` });
+    return c.kind === 'api_token' || c.kind === 'phone_app' ? say('account.ends', { what: c.label }) : [];
+  });
+}
