@@ -96,7 +96,7 @@ func (n *member) obligations() obligations.Service {
 func (n *member) newPocket() *pocket.Service {
 	return pocket.New(pocket.Deps{
 		Now: n.clock.Now, OffBy: n.guard.SetBy, Silent: func() bool { return len(n.silence.List()) > 0 },
-		Obligations: n.obligations(),
+		Obligations: n.obligations(), Reporter: n.tokens.Reporter, Reports: users.NewReports(n.chat),
 		Ringing: func(user identity.UserID) (ids []string) {
 			calls, _ := n.calls.Of(user) // none if calls are off
 			for _, c := range calls {

@@ -9,6 +9,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/internal/directory"
 	"outrider/node/internal/monitor"
+	"outrider/node/internal/pocket"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/live"
 	"outrider/node/mail"
@@ -27,6 +28,7 @@ func (n *member) chatConfig() chat.Config {
 		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
+		Emergency:     pocket.Emergency,
 		ArchiveKeeper: n.feed, AllOverIP: func() bool { return monitor.AllOverIP(n.agent.Neighbours(), n.agent.Channels()) },
 		NodeOverIP: func(id identity.NodeID) bool {
 			return monitor.NodesOverIP(n.agent.Neighbours(), n.agent.Channels())[id]

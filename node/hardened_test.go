@@ -132,6 +132,11 @@ func TestANewPasswordEndsEverything(t *testing.T) {
 		a.awaitCredentials(s.alice, remaining)
 	}
 	setUp(alicePassword)
+	var own wire.Credentials
+	b.must(b.ask("GET", "/v1/credentials", nil, &own))
+	if !slices.ContainsFunc(own.Credentials, func(c wire.Credential) bool { return c.Linked && c.Label != "" }) {
+		t.Errorf("got %+v, want the home device with its node's name", own)
+	}
 	change(wire.NewPassword{Old: alicePassword, Password: bobPassword}, "token api_token recovery device device")
 	change(wire.NewPassword{Old: bobPassword, Password: alicePassword, EndAll: true}, "token recovery device")
 	b.awaitCredentials(s.alice, "token device")
@@ -201,8 +206,9 @@ func TestASendOnlyTokenHoldsNoKey(t *testing.T) {
 			b.phone("").wants(t, code, "POST /v1/traccar/"+app.Token+"?lat=47&lon=7&alarm=sos", nil)
 		}
 	}
-	alarms("locked")
+	alarms("")
 	owner := b.owner()
+	wait.Until(t, "the emergency", func() bool { return len(owner.objects(t)) > 0 })
 	alarms("")
 	if got := len(owner.objects(t)); got != 1 {
 		t.Errorf("got %d emergencies, want 1", got)

@@ -29,6 +29,6 @@ type NewApp struct {
 	Lang     string `json:"lang,omitempty"` // of ntfy's alerts
 	Password string `json:"password"`
 
-	// SendOnly gives a tracker a token that holds no key. It works only while its user's keys are unlocked.
+	// SendOnly gives a tracker a token that holds none of its user's keys.
 	SendOnly bool `json:"send_only,omitempty"`
 }

@@ -5,7 +5,7 @@
 // A token is a random secret that the node does not keep. Its file holds the user's id and a
 // JSON record with the user's keys, encrypted under the secret and bound to the scope. As for
 // TAK clients, package home passes on the vault's new key after a password change. A tracker's
-// send-only token has a record without keys.
+// send-only token has none of those keys, only one that signs positions and alarms.
 package apitoken
 
 import (
@@ -94,7 +94,8 @@ type record struct {
 	Kind    string    `json:"kind,omitempty"` // empty for an API token
 	Browser Browser   `json:"browser,omitzero"`
 
-	SendOnly bool `json:"send_only,omitempty"` // Keys is empty
+	SendOnly bool        `json:"send_only,omitempty"` // Keys is empty
+	Reports  *delegation `json:"reports,omitempty"`   // of a tracker, unless release 3 connected it
 }
 
 func (r record) kind() string { return cmp.Or(r.Kind, wire.CredentialAPIToken) }
@@ -142,6 +143,9 @@ func (s *Store) add(ctx context.Context, user identity.UserID, password, token s
 	}
 	r.Created = time.Now()
 	id, key := idOf(token), r.key(token)
+	if r.tracker() {
+		r.Reports = delegate(token, keys.Device)
+	}
 	if !r.SendOnly {
 		r.Keys, err = chat.WrapKeys(user, key, keys)
 	}
@@ -193,6 +197,8 @@ type Grant struct {
 	Keys    chat.Keys // zero for a send-only token
 	Kind    string
 	Browser Browser
+
+	reports *delegation // only of a send-only token
 }
 
 // Verify reads the token's file each time, so that a revocation applies at once.
@@ -210,7 +216,7 @@ func (s *Store) Verify(token string) (Grant, error) {
 	}
 	if r.SendOnly && r.tracker() { // the file's name proves the token
 		s.used[id] = time.Now()
-		return Grant{ID: id, User: user, Scope: r.Scope, Kind: r.Kind}, nil
+		return Grant{ID: id, User: user, Scope: r.Scope, Kind: r.Kind, reports: r.Reports}, nil
 	}
 	key := r.key(token)
 	keys, err := chat.UnwrapKeys(user, key, r.Keys)
@@ -222,7 +228,7 @@ func (s *Store) Verify(token string) (Grant, error) {
 		keys.KEK = later[len(later)-1]
 	}
 	s.used[id] = time.Now()
-	return Grant{id, user, r.Scope, keys, r.kind(), r.Browser}, err
+	return Grant{id, user, r.Scope, keys, r.kind(), r.Browser, nil}, err
 }
 
 // Credentials implements credentials.Source.

@@ -6,12 +6,14 @@ import (
 	"os"
 	"strings"
 
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
 )
 
-var errNotUnlocked = &chat.Plain{Text: "a send-only token works only after its user has logged in on this node", Is: chat.ErrLocked}
+var errNotUnlocked = &chat.Plain{Text: "this token works only after its user has logged in on this node: connect the app again", Is: chat.ErrLocked}
 
 // tracker reports whether a token is for an app that only sends positions and alarms.
 func (r record) tracker() bool {
@@ -19,7 +21,7 @@ func (r record) tracker() bool {
 	return r.Kind == wire.CredentialPhoneApp && (app == "owntracks" || app == "traccar")
 }
 
-// SendOnly reports whether the token holds no key.
+// SendOnly reports whether the token holds none of its user's keys.
 func (g Grant) SendOnly() bool { return empty(g.Keys) }
 
 func empty(keys chat.Keys) bool { return keys.KEK == [32]byte{} }
@@ -42,4 +44,35 @@ func (s *Store) dropKeys(id string) error {
 	}
 	r.Keys, r.SendOnly = nil, true
 	return s.write(id, user, [32]byte{}, r)
+}
+
+// A delegation lets a tracker's token sign reports. The key is derived from the token and the
+// salt, so erasing the token's file destroys it.
+type delegation struct {
+	Device identity.DeviceID `json:"device"`
+	Salt   string            `json:"salt"`
+	Grant  []byte            `json:"grant"`
+}
+
+func reportKey(token, salt string) identity.PrivateKey {
+	return identity.PrivateKeyFromSeed(derive(token, "report "+salt))
+}
+
+func delegate(token string, device identity.PrivateKey) *delegation {
+	salt := secret()
+	r := envelope.NewReporter(device, reportKey(token, salt))
+	return &delegation{Device: r.Device, Salt: salt, Grant: r.Grant}
+}
+
+// Reporter verifies a send-only token, and returns the key with which it signs reports.
+func (s *Store) Reporter(token string) (envelope.Reporter, error) {
+	g, err := s.Verify(token)
+	if err != nil {
+		return envelope.Reporter{}, err
+	}
+	d := g.reports
+	if d == nil {
+		return envelope.Reporter{}, errNotUnlocked
+	}
+	return envelope.Reporter{Device: d.Device, Key: reportKey(token, d.Salt), Grant: d.Grant}, nil
 }

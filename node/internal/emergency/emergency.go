@@ -58,19 +58,29 @@ func Unstamp(remarks string) (rest string, fix time.Time) {
 	return remarks[:max(i, 0)], fix
 }
 
-// Raise sends a new emergency to everybody. It changes nothing if the id is in use.
-func Raise(ctx context.Context, items chat.Items, id, name string, at [2]float64, fix, now time.Time) error {
+// Draft returns a new emergency for everybody.
+func Draft(id, name string, at [2]float64, fix, now time.Time) (chat.ItemDraft, error) {
 	o := object.Object{Kind: object.Emergency, Label: "SOS " + name, Points: [][2]float64{at}}
 	o.Remarks = Stamp(o, fix)
 	e, err := o.Event(id, nil, now)
 	if err != nil {
-		return &chat.Plain{Text: err.Error(), Is: chat.ErrInvalid}
+		return chat.ItemDraft{}, &chat.Plain{Text: err.Error(), Is: chat.ErrInvalid}
+	}
+	return withEvent(chat.ItemDraft{Key: id, Precedence: bundle.Flash}, e)
+}
+
+// Raise sends a new emergency to everybody. It changes nothing if the id is in use.
+func Raise(ctx context.Context, items chat.Items, id, name string, at [2]float64, fix, now time.Time) error {
+	d, err := Draft(id, name, at, fix, now)
+	if err != nil {
+		return err
 	}
 	list, err := items.List(ctx, object.Space, id)
 	if err != nil || slices.ContainsFunc(list, func(i chat.Item) bool { return !i.Deleted }) {
 		return err
 	}
-	return put(ctx, items, chat.ItemDraft{Key: id, Precedence: bundle.Flash}, e)
+	_, err = items.Put(ctx, d)
+	return err
 }
 
 // Follow moves the user's emergency, or with an empty id all of them, to a fix, if an update
@@ -115,17 +125,19 @@ func move(ctx context.Context, items chat.Items, item chat.Item, to chat.Locatio
 	if err != nil {
 		return err
 	}
-	return put(ctx, items, chat.ItemDraft{To: item.In, Key: item.Key, Precedence: item.Precedence, IfVersion: item.Version}, e)
-}
-
-func put(ctx context.Context, items chat.Items, d chat.ItemDraft, e cot.Event) (err error) {
-	d.Space = object.Space
-	d.Personal = true
-	d.TTL = object.Life(&e)
-	if d.Body, err = object.Pack(e); err == nil {
+	d, err := withEvent(chat.ItemDraft{To: item.In, Key: item.Key, Precedence: item.Precedence, IfVersion: item.Version}, e)
+	if err == nil {
 		_, err = items.Put(ctx, d)
 	}
 	return err
+}
+
+func withEvent(d chat.ItemDraft, e cot.Event) (_ chat.ItemDraft, err error) {
+	d.Space = object.Space
+	d.Personal = true
+	d.TTL = object.Life(&e)
+	d.Body, err = object.Pack(e)
+	return d, err
 }
 
 func due(from [2]float64, was time.Time, to chat.Location) bool {

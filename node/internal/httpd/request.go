@@ -69,7 +69,7 @@ type Logins interface {
 	// Watch renews or ends the watch of the request's session, and reports whether its page is locked.
 	Watch(r *Request, on bool) (locked bool)
 	// IssueAppToken checks the password as one attempt, and creates the token of a phone app.
-	// With sendOnly, the token holds no key.
+	// With sendOnly, the token holds none of the user's keys.
 	IssueAppToken(r *Request, q wire.NewAPIToken, sendOnly bool) (wire.APIToken, error)
 	// AdmitApp verifies such a token, and opens its user's keys unless allow refuses.
 	AdmitApp(r *Request, token string, allow func(who Caller, id, scope string) error) (Caller, error)

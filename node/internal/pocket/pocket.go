@@ -14,9 +14,11 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/chat/users"
 	"outrider/node/internal/emergency"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/obligations"
@@ -36,21 +38,25 @@ type Deps struct {
 	Silent func() bool
 	// Obligations lists emergencies, open orders and unconfirmed messages.
 	Obligations obligations.Service
+	// Reporter returns the key with which a token sends Reports while its user is logged out.
+	Reporter func(token string) (envelope.Reporter, error)
+	Reports  *users.Reports
 }
 
 // A Service is safe for concurrent use.
 type Service struct {
-	offBy    func(identity.UserID, string) string
-	silent   func() bool
-	alerts   *alerts
-	trackers *trackers
-	streams  streams
-	raising  sync.Mutex // makes simultaneous alarms of an app one emergency
+	offBy     func(identity.UserID, string) string
+	silent    func() bool
+	alerts    *alerts
+	trackers  *trackers
+	loggedOut *loggedOut
+	streams   streams
+	raising   sync.Mutex // makes simultaneous alarms of an app one emergency
 }
 
 // New returns the service. Pass every update of chat to Update.
 func New(d Deps) *Service {
-	return &Service{offBy: d.OffBy, silent: d.Silent, alerts: newAlerts(d.Now, d.Ringing, d.Obligations), trackers: newTrackers(d.Now, d.Interval)}
+	return &Service{offBy: d.OffBy, silent: d.Silent, alerts: newAlerts(d.Now, d.Ringing, d.Obligations), trackers: newTrackers(d.Now, d.Interval), loggedOut: newLoggedOut(d)}
 }
 
 // Update notes what has changed for a user. It does not block.
@@ -81,8 +87,9 @@ func (s *Service) Routes() (t httpd.Table) {
 		Text: "Takes `password` and `app`: `owntracks` or `traccar` with `in` (such as `everybody`), or `ntfy` with `lang`. The " +
 			"response and the token's lifetime are as for `POST /v1/tokens`. A user can have 4. The token works only in its " +
 			"app's paths, on loopback or over TLS.\n\n" +
-			"With `send_only`, and always in a hardened network, a tracker's token holds no key. It keeps the user's keys " +
-			"unlocked but cannot unlock them: after a restart it gets `401 locked` until they are unlocked.",
+			"With `send_only`, and always in a hardened network, a tracker's token holds none of the user's keys. While " +
+			"those are locked, it sends alarms, and positions to everybody, a default room or one user. It gets `401 locked` " +
+			"for other chats, and for an alarm that a node of an earlier release cannot read before the next login.",
 	})
 	t.Handle("GET /v1/ntfy/{topics}/auth", httpd.Public, httpd.JSON(s.ntfyAuth), apps).Describe(httpd.Doc{
 		Summary: "Check an ntfy topic", Response: httpd.Fields{"success": true},
@@ -183,21 +190,24 @@ func (s *Service) allowed(c httpd.Caller, app string) error {
 	return c.Require(httpd.Member, httpd.Location)
 }
 
-// A client is an app that has shown its token.
+// A client is an app that has shown its token. It has no Session while its user's keys are locked.
 type client struct {
 	httpd.Caller
-	id, argument string
+	id, argument, token string
 }
 
 // admit returns the id and argument of a valid token even if its user is refused now.
 func (s *Service) admit(r *httpd.Request, app, token string) (c client, err error) {
-	c.Caller, err = r.Logins.AdmitApp(r, token, func(who httpd.Caller, id, scope string) error {
+	admitted, err := r.Logins.AdmitApp(r, token, func(who httpd.Caller, id, scope string) error {
 		argument, ok := strings.CutPrefix(scope, app+" ")
 		if !ok {
 			return httpd.Fail(http.StatusForbidden, "out_of_scope", "the token is for another app", "connect this app under More, Phone apps")
 		}
-		c.id, c.argument = id, argument
+		c = client{who, id, argument, token}
 		return s.allowed(who, app)
 	})
+	if err == nil {
+		c.Caller = admitted
+	}
 	return c, err
 }

@@ -3,6 +3,7 @@ package pocket
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -24,6 +25,9 @@ const (
 func (s *Service) track(app string, parse parser) httpd.Handler {
 	return httpd.JSON(func(r *httpd.Request) (any, error) {
 		c, err := s.admit(r, app, r.PathValue("token"))
+		if errors.Is(err, chat.ErrLocked) && c.id != "" {
+			_, err = s.loggedOut.reporter(c.token)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -50,14 +54,36 @@ func (s *Service) distress(c client, app string, l *chat.Location) error {
 	defer s.raising.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), sendWithin)
 	defer cancel()
-	err := raiseDistress(ctx, c.Session.Talk().Items(), c.Session.Self().Name, cmp.Or(l, s.trackers.last(c.id)), s.trackers.now())
+	at := cmp.Or(l, newer(s.trackers.last(c.id), s.loggedOut.trackers.last(c.id)))
+	var err error
+	if c.Session == nil {
+		err = s.loggedOut.raise(c, at)
+	} else {
+		err = raiseDistress(ctx, c.Session.Talk().Items(), c.Session.Self().Name, at, s.trackers.now())
+	}
 	if l != nil {
 		_ = s.share(c, app, *l) // the response is about the alarm
 	}
 	return err
 }
 
+// newer returns the later of two fixes, each of which may be nil.
+func newer(a, b *chat.Location) *chat.Location {
+	if a == nil || b != nil && b.Fix.At.After(a.Fix.At) {
+		return b
+	}
+	return a
+}
+
 func (s *Service) share(c client, app string, l chat.Location) error {
+	if c.Session == nil {
+		return s.loggedOut.trackers.report(c.id, c.User, l, func(l chat.Location) error {
+			if err := s.allowed(c.Caller, app); err != nil || newer(&l, s.trackers.last(c.id)) != &l { // the fix may have waited
+				return err
+			}
+			return s.loggedOut.send(c.token, c.argument, &l, 0)
+		})
+	}
 	return s.trackers.report(c.id, c.User, l, func(l chat.Location) error {
 		if !c.Session.Alive() || s.allowed(c.Caller, app) != nil { // the fix may have waited
 			return chat.ErrLocked

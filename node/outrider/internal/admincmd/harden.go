@@ -20,7 +20,7 @@ var hardenedRules = []string{
 	"TAK certificates expire after 30 days without use",
 	"a new password ends all credentials, linked devices and the recovery copy",
 	"no token replaces or erases keys, names the archive, or adds room members",
-	"trackers hold no key: after a restart they send, even SOS, only after a login",
+	"trackers lose their keys: reconnect those of release 3, or SOS needs a login",
 	"unknown clients cannot trigger --erase-after; they cause a lockout instead",
 }
 

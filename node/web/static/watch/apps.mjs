@@ -35,15 +35,8 @@ function form(app, created) {
   if (app.tracks && forbidden('location')) return forbiddenBy(forbidden('location'));
   let to = app.tracks ? 'everybody' : undefined;
   const chats = [{ value: 'everybody', label: t('apps.everybody') }, ...(state.conversations ?? []).slice(0, CHATS).map((c) => ({ value: c.in, label: nameText(c.with) }))];
-  const unlocks = h('input', { type: 'checkbox', id: 'app-unlocks' });
-  unlocks.checked = !state.policy?.switches?.settings?.hardened; // an SOS must outlast a restart
-  const warning = h('p', t('apps.send_only'));
-  const paintWarning = () => { warning.hidden = unlocks.checked; };
-  unlocks.addEventListener('change', paintWarning);
-  paintWarning();
-  const restart = [!state.policy?.switches?.settings?.hardened && h('label', { class: 'check' }, unlocks, h('span', t('apps.unlocks'))), warning];
-  return [h('p', t('apps.keys')), app.tracks && choice(t('apps.to'), 'app-to', chats, to, (/** @type {string} */ value) => { to = value; }), app.tracks && restart,
-    passwordForm('app', t('apps.connect'), async (password) => created((await call('POST', '/apps', { body: { app: app.id, in: to, lang: currentLanguage(), password, send_only: app.tracks && !unlocks.checked }, quiet: true })).token))];
+  return [h('p', t('apps.keys')), app.tracks && choice(t('apps.to'), 'app-to', chats, to, (/** @type {string} */ value) => { to = value; }), app.tracks && h('p', t('apps.send_only')),
+    passwordForm('app', t('apps.connect'), async (password) => created((await call('POST', '/apps', { body: { app: app.id, in: to, lang: currentLanguage(), password, send_only: app.tracks }, quiet: true })).token))];
 }
 
 /** @param {App} app @param {string} token */

@@ -344,7 +344,7 @@ export default {
   'admin.harden.expiry': 'Tokens expire after 90 days. Unused tokens and TAK certificates expire after 30.',
   'admin.harden.password': 'A new password ends all other access to the account, including linked devices.',
   'admin.harden.tokens': 'No token replaces or erases keys, names the archive, or adds members to a room.',
-  'admin.harden.trackers': 'After a restart of a node, tracker apps send nothing, not even SOS, until their user logs in.',
+  'admin.harden.trackers': 'Tracker apps that were connected with an earlier release must be connected again, or send no SOS after a restart. Without a login, trackers reach only updated nodes.',
   'admin.harden.erase': 'Wrong passwords from an unknown browser never erase keys.',
   'admin.password.change': 'Change the password',
   'admin.password.about': 'A new password also ends all admin tokens of this node.',
