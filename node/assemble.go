@@ -137,7 +137,7 @@ func (n *member) assembleChat() (err error) {
 		return err
 	}
 	n.linking = n.newLinking()
-	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.listeners.Page, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker, OpenKeys: n.chat.OpenKeys})
+	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.listeners.Page, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker, NodeName: n.linking.NodeName, OpenKeys: n.chat.OpenKeys})
 	n.signOuts = credentials.OpenOrders(n.roster, n.credentialSources(), n.home.Place("signouts"), n.home.Shelf(), n.log)
 	n.where = n.newLiveShares()
 	return nil
