@@ -88,6 +88,7 @@ type Shell struct {
 	events   events
 	small    bool // the memory cap is small
 	early    early.Receiver
+	stall    syncStall
 
 	base      Time
 	start     time.Time
@@ -554,6 +555,8 @@ func (s *Shell) awaitReply(ctx context.Context, answer <-chan error) error {
 	select {
 	case err := <-answer:
 		return err
+	case <-s.stall.begun():
+		return errUnsynced
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-s.done:

@@ -3,6 +3,8 @@ package mesh
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -65,7 +67,7 @@ func (s *Shell) stage(input func(req uint64) Input) (wait func() error, err erro
 	wait = func() error {
 		defer s.forgetReply(req)
 		if len(answer) == 0 {
-			s.commits.put(queuedCommit{Commit: Commit{Lazy: true}})
+			s.startSync()
 		}
 		return s.awaitReply(context.Background(), answer)
 	}
@@ -169,14 +171,72 @@ func (s *Shell) stageBatch(store stagingStore, arrivals *arrivalReserve, list []
 
 // syncLoop gives the machine its results, in order. A lazy transaction also waits for what was
 // required before it: a live position must not leave before the reservation of its key is durable.
+//
+// If a sync finds the disk full, the transactions stay staged and a later sync stores them. The
+// machine must not undo them, so their results wait for that sync.
 func (s *Shell) syncLoop(batches *queue[stagedBatch]) {
+	retry := time.AfterFunc(syncRetry, s.startSync)
+	retry.Stop()
+	defer retry.Stop()
+	var results []CommitResult
 	for list := batches.take(); list != nil; list = batches.take() {
 		for _, b := range list {
+			results = append(results, slices.DeleteFunc(b.results, func(r CommitResult) bool { return r.Commit == 0 })...)
 			err := b.barrier()
-			for i := range b.results {
-				b.results[i].Err = cmp.Or(b.results[i].Err, err)
+			full := errors.Is(err, ErrStoreFull)
+			s.stall.set(full)
+			if full {
+				retry.Reset(syncRetry)
+				continue
 			}
-			s.post(Committed{b.results})
+			for i := range results {
+				results[i].Err = cmp.Or(results[i].Err, err)
+			}
+			s.post(Committed{results})
+			results = nil
 		}
 	}
+}
+
+// startSync queues an empty transaction, which has the number 0.
+func (s *Shell) startSync() { s.commits.put(queuedCommit{Commit: Commit{Lazy: true}}) }
+
+// syncRetry is the pause after a sync that found the disk full.
+const syncRetry = time.Second
+
+var errUnsynced = fmt.Errorf("mesh: the change may take effect once space is freed: %w", ErrStoreFull)
+
+// A syncStall is the time during which syncs find the disk full. Requests fail meanwhile, instead
+// of waiting for space. The zero value is ready, and it is safe for concurrent use.
+type syncStall struct {
+	mu      sync.Mutex
+	stalled bool
+	signal  chan struct{}
+}
+
+// begun returns a channel that is closed when a stall has begun.
+func (s *syncStall) begun() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.channel()
+}
+
+func (s *syncStall) channel() chan struct{} {
+	if s.signal == nil {
+		s.signal = make(chan struct{})
+	}
+	return s.signal
+}
+
+func (s *syncStall) set(stalled bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case stalled == s.stalled:
+	case stalled:
+		close(s.channel())
+	default:
+		s.signal = nil
+	}
+	s.stalled = stalled
 }

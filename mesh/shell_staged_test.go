@@ -2,6 +2,7 @@ package mesh_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 type slowSyncStore struct {
 	mesh.Store
 	required atomic.Bool
+	full     atomic.Bool
 }
 
 func (s *slowSyncStore) StageEach(ctx context.Context, txns [][]mesh.Op) []error {
@@ -30,6 +32,9 @@ func (s *slowSyncStore) Require() { s.required.Store(true) }
 func (s *slowSyncStore) Barrier() func() error {
 	required := s.required.Swap(false)
 	return func() error {
+		if s.full.Load() {
+			return mesh.ErrStoreFull
+		}
 		if required {
 			time.Sleep(time.Second)
 		}
@@ -115,6 +120,31 @@ func TestUrgentArrivalsOvertakeOtherEvents(t *testing.T) {
 		}
 		if want := []bundle.Precedence{bundle.Flash, bundle.Routine}; !slices.Equal(got, want) {
 			t.Errorf("order of arrivals = %v, want %v", got, want)
+		}
+	})
+}
+
+func TestBundleOutlastsADiskThatFillsDuringItsSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &slowSyncStore{Store: memstore.New(1)}
+		store.full.Store(true)
+		s, b := runStagingShell(t, store), flaggedBundle("text", 0, bundle.Routine)
+		wait, err := s.StageSubmit(t.Context(), b, mesh.SubmitOptions{})
+		panicOn(err)
+		if err := wait(); !errors.Is(err, mesh.ErrStoreFull) {
+			t.Errorf("submission: got %v, want ErrStoreFull", err)
+		}
+		time.Sleep(5 * time.Second)
+		if got := s.Explain(b.ID()).State; got != mesh.StateWriting {
+			t.Errorf("state on the full disk = %v, want %v", got, mesh.StateWriting)
+		}
+		store.full.Store(false)
+		time.Sleep(5 * time.Second)
+		got := s.Explain(b.ID()).State
+		next := flaggedBundle("next", 0, bundle.Routine)
+		panicOn(s.Submit(t.Context(), next, mesh.SubmitOptions{}))
+		if want := s.Explain(next.ID()).State; got != want {
+			t.Errorf("state after space was freed = %v, want %v", got, want)
 		}
 	})
 }
