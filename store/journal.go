@@ -66,6 +66,8 @@ func (s *Store) sync() error {
 	return s.Barrier()()
 }
 
+const journalLoss = "was damaged or gone: the commits that can be read were saved"
+
 // recoverJournal makes the commits visible that a crash has left in the journal.
 func (s *Store) recoverJournal() error {
 	path := filepath.Join(s.dir, "journal")
@@ -73,7 +75,7 @@ func (s *Store) recoverJournal() error {
 	s.index = journal.New(journal.Config{Index: s.kv, Segments: s.log, FS: s.o.FS, Path: path, MakeRoom: s.release})
 	lost, err := s.index.Recover()
 	if err == nil && lost {
-		s.o.Shelf.Lose(path, "was damaged or gone: the commits that can be read were saved")
+		s.o.Shelf.Lose(path, journalLoss)
 		err = s.kv.Unsettle()
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
@@ -165,6 +166,9 @@ func TestDamagedJournal(t *testing.T) {
 	}{
 		"a byte of the last record": {[]int64{2*4096 + 30}, 3},
 		"a byte of a header":        {[]int64{7}, 3},
+		"an unused sector":          {[]int64{9*4096 + 30, 9*4096 + 40, 9*4096 + 50}, 3},
+		"the next record's sector":  {[]int64{3*4096 + 30, 3*4096 + 40, 3*4096 + 50}, 3},
+		"a record's padding":        {[]int64{4000, 4010, 4020}, 3},
 		"a record in the middle":    {[]int64{4096 + 30, 4096 + 40, 4096 + 50}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -309,4 +313,27 @@ func TestFormatTellsEarlierReleasesWhenToRefuse(t *testing.T) {
 	wantFormat("with a vault's log", 2)
 	run(store.DeleteKV{Bucket: store.BucketVaultLog, Key: "entry"})
 	wantFormat("after a clean stop", 1)
+}
+
+func TestExamineReportsALossInTheJournal(t *testing.T) {
+	d := storetest.NewDisk()
+	dir, d, _ := newScript(t, 100, 100).crashed(t, d, d)
+	path := filepath.Join(dir, "journal")
+	wantLoss := func(when string, want bool) {
+		t.Helper()
+		got := false
+		must(t, store.Examine(dir, func(file, _ string, lost bool) { got = got || lost && file == path }))
+		if got != want {
+			t.Errorf("loss %s = %v, want %v", when, got, want)
+		}
+	}
+	wantLoss("without the file", true)
+	raw := d.Content(path)
+	must(t, os.WriteFile(path, raw, 0o600))
+	wantLoss("after a crash", false)
+	clear(raw[4096:][:512])
+	must(t, os.WriteFile(path, raw, 0o600))
+	wantLoss("with a damaged last record", true)
+	must(t, open(t, dir, store.Options{}).Close())
+	wantLoss("after the repair", false)
 }

@@ -200,7 +200,15 @@ func Open(dir string, o Options) (_ *Store, err error) {
 // Examine tells what Open would put right in the store in dir, without changing
 // anything. It means nothing while the store is open.
 func Examine(dir string, tell func(path, done string, lost bool)) error {
-	return kv.Examine(filepath.Join(dir, "index"), tell)
+	index, path := filepath.Join(dir, "index"), filepath.Join(dir, "journal")
+	if err := kv.Examine(index, tell); err != nil {
+		return err
+	}
+	lost, err := journal.Examine(path, index)
+	if lost {
+		tell(path, journalLoss, true)
+	}
+	return err
 }
 
 func openHint(err error) error {

@@ -61,9 +61,9 @@ func encodeBlocks(generation uint64, body []byte) []byte {
 // Generations before oldest are ignored: they have gaps where a later one began to overwrite them.
 func parseBlocks(raw []byte, oldest uint64) (newest uint64, bodies [][]byte, damaged bool) {
 	blocks := slices.Collect(slices.Chunk(raw[:len(raw)/blockSize*blockSize], blockSize))
-	for _, block := range blocks {
-		intact := kv.RepairCRC(block)
-		damaged = damaged || !intact
+	intact := make([]bool, len(blocks))
+	for i, block := range blocks {
+		intact[i] = kv.RepairCRC(block)
 	}
 	next := 0
 	for i, block := range blocks {
@@ -78,7 +78,20 @@ func parseBlocks(raw []byte, oldest uint64) (newest uint64, bodies [][]byte, dam
 		bodies = append(bodies, body)
 		next = i + blocksFor(body)
 	}
-	return newest, bodies, damaged
+	next = min(next, len(blocks))
+	return newest, bodies, damaged || mayHideRecord(blocks[next:], intact[next:], max(oldest, newest))
+}
+
+// mayHideRecord reports whether damage to the blocks after the last complete record may have
+// destroyed another. That record would have overwritten the whole first page, so one block of an
+// earlier generation there rules it out.
+func mayHideRecord(blocks [][]byte, intact []bool, generation uint64) bool {
+	for i := range min(pageBlocks, len(blocks)) {
+		if intact[i] && binary.BigEndian.Uint64(blocks[i]) < generation {
+			return false
+		}
+	}
+	return slices.Contains(intact, false)
 }
 
 // recordAt returns the record that begins in the first block, or nil if there is no complete one.

@@ -7,6 +7,7 @@ import (
 
 	"outrider/store/internal/fault"
 	"outrider/store/internal/kv"
+	"outrider/store/internal/segment"
 	"outrider/store/internal/vfs"
 )
 
@@ -18,6 +19,21 @@ func (d *DB) Recover() (lost bool, err error) {
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return false, err
 	}
+	return d.replay(value)
+}
+
+// Examine reports whether Recover would find a loss in the journal at path, whose index is in
+// indexDir and is not open. It changes nothing.
+func Examine(path, indexDir string) (lost bool, err error) {
+	value, err := kv.ReadClosed(indexDir, keyGeneration)
+	if err != nil {
+		return false, err
+	}
+	return New(Config{Segments: segment.New(vfs.OS{}, ""), FS: vfs.OS{}, Path: path}).replay(value)
+}
+
+// replay does the work of Recover, given the index's value of keyGeneration.
+func (d *DB) replay(value []byte) (lost bool, err error) {
 	if len(value) == 9 {
 		d.generation, d.exists = binary.BigEndian.Uint64(value), value[8] == 1
 	}

@@ -99,6 +99,22 @@ func loadNewest(db *badger.DB, dir string) error {
 	return errors.Join(err, refused, out.Flush())
 }
 
+// ReadClosed returns the value that a key would have after Open, or nil. It reads all files of the
+// database in dir, which must not be open, and changes none.
+func ReadClosed(dir string, key []byte) (value []byte, err error) {
+	if !exists(dir) {
+		return nil, nil
+	}
+	var newest uint64
+	err = walkFiles(dir, func(versioned []byte, v y.ValueStruct) {
+		if bytes.Equal(y.ParseKey(versioned), key) && y.ParseTs(versioned) >= newest {
+			newest = y.ParseTs(versioned)
+			value = append([]byte(nil), v.Value...) // a deletion has no value
+		}
+	})
+	return value, err
+}
+
 // walkFiles visits every version of every key that a repair would leave in dir. It skips
 // unreadable data, which examine has already reported.
 func walkFiles(dir string, visit func(key []byte, v y.ValueStruct)) error {
