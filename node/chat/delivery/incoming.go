@@ -46,7 +46,6 @@ type incoming struct {
 func (ic *incoming) Lacks(r *history.Record) (bool, error) {
 	ref := envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}
 	if ic.recalls.copyRecalled(ref, r.From) || ic.lifetimes.Ending(r) != EndsLater || ic.marks.Deleted(r.To(), r.Name()) {
-		ic.hist.Writer.Checkpoint() // the vault's files still have the chain key that opens it
 		return false, nil
 	}
 	if old, err := ic.hist.Known(r.From, uint64(r.SentMS)); old != nil || err != nil {
@@ -154,6 +153,7 @@ func (ic *incoming) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m 
 	r.Unverified = o.unverified
 	ic.rules.capLifetime(r, m.User)
 	if ic.recalls.recalledBefore(m) || ic.marks.Deleted(r.To(), r.Name()) {
+		ic.hist.Writer.Checkpoint() // the vault's files still have the chain key that opens it
 		return nil
 	}
 	old, err := ic.hist.Known(m.Device, m.Inner.Sent)

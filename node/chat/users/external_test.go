@@ -1,11 +1,14 @@
 package users
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -42,4 +45,38 @@ func KeyOfMessage(s *Session, id chat.MessageID) (key envelope.Ref) {
 		}
 	})
 	return key
+}
+
+// LockIsFree reports whether nobody holds a session's lock.
+func LockIsFree(s *Session) (free bool) {
+	s.mu.Peek(func() { free = true })
+	return free
+}
+
+// Receive opens bundles as one batch.
+func Receive(ctx context.Context, s *Session, batch ...bundle.Bundle) {
+	var events []chat.Arrived
+	for _, b := range batch {
+		events = append(events, chat.Arrived{ID: b.ID(), Tag: b.Header.Tag, Kind: b.Header.Kind})
+	}
+	s.receive(ctx, events)
+}
+
+type readOnlyVault struct{ chat.Vault }
+
+func (readOnlyVault) Put([16]byte, []byte) error { return nil }
+func (readOnlyVault) Shred([16]byte) error       { return nil }
+func (readOnlyVault) Commit() error              { return nil }
+
+// OpensAs reports whether the keys in a vault's files decrypt a bundle to a message of a type.
+func (h FakeHost) OpensAs(s *Session, files chat.Vault, b bundle.Bundle, want envelope.Type) (opens bool) {
+	s.ifUnlocked(func() {
+		ring := must(envelope.NewKeyring(readOnlyVault{files}, s.parts.Recs, envelope.Self{
+			Kinds: epochs.Kinds(s.Cfg), Network: s.Cfg.Network, TagKeys: s.Cfg.TagKeys, User: s.User, Device: s.Device, Key: h.Keys.Device,
+			NotAfter: h.Keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupSigner), Elapsed: s.Cfg.Clock.Elapsed,
+		}, s.Cfg.Clock.Now))
+		m, err := ring.Open(b.Header.Tag, b.Header.Raw(), b.Payload)
+		opens = err == nil && m.Inner.Type == want
+	})
+	return opens
 }

@@ -21,6 +21,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/status"
 	"outrider/node/mail"
 	"outrider/store"
 	"outrider/store/storetest"
@@ -38,6 +39,7 @@ type diskNode struct {
 	store   *store.Store
 	agent   *mesh.Shell
 	stop    func()
+	adapt   func(*chat.Config) // if set, it changes the configuration at each start
 
 	writesLeft atomic.Int64 // negative once the power has failed
 }
@@ -86,9 +88,13 @@ func (d *diskNode) start(disk *storetest.Disk) {
 	post := mail.New(mail.Deps{
 		Agent: d.agent, Chat: func(ev chat.Event) { d.svc.Handle(ev) }, Wake: func() {}, Contact: func(identity.NodeID, bool) {},
 		Core: func() (bool, time.Time) { return false, time.Time{} }, Now: time.Now, Log: log,
+		Contacts: func(context.Context) ([]status.Contact, error) { return nil, nil },
 	})
 	cfg.Store, cfg.Blobs = mail.ForChat(d.store)
 	cfg.Agent, cfg.Accounts = post, d
+	if d.adapt != nil {
+		d.adapt(&cfg)
+	}
 	d.svc = users.New(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	events := d.agent.Events()
