@@ -125,9 +125,10 @@ func (c *Changes) Again(t *history.Tx, earlier, r *history.Record, stored bool) 
 	t.Add(c.hist.NameOps(earlier)...)
 	c.hist.Change(t, earlier)
 	t.Finally(func(ctx context.Context) {
-		if err := chat.PassRule(ctx, c.Cfg.Agent, was.Root, r.File.Root); err != nil {
+		from, to := was.Root, r.File.Root
+		c.hist.Writer.Unlocked(func() error { return chat.PassRule(ctx, c.Cfg.Agent, from, to) }, func(err error) {
 			c.Cfg.Log.Warn("chat: a file that is resent in full has lost its transfer schedule", "err", err)
-		}
+		})
 		c.around.Check(earlier.Msg)
 	})
 }

@@ -123,9 +123,12 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 		if agent, ok := fs.Cfg.Agent.(chat.FileCarrier); ok && received && agent.Carries(root) {
 			return // this node may be the only way to another recipient
 		}
-		if err := fs.Cfg.Blobs.Drop(context.Background(), root); err != nil {
-			fs.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err)
-		}
+		fs.hist.Writer.Unlocked(func() error {
+			if fs.pins.Pinned(root) { // by another message meanwhile
+				return nil
+			}
+			return fs.Cfg.Blobs.Drop(context.Background(), root)
+		}, func(err error) { fs.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err) })
 	})
 }
 

@@ -510,23 +510,28 @@ func (ep *Epochs) LookupDevice(id identity.DeviceID) (envelope.Device, bool) {
 
 // PublishPrekeys publishes this device's prekeys, so that others can encrypt to it. The network
 // accepts them only once it has the device's certificate, which can take a moment after a first
-// login. A failure sets Unshown.
+// login. They are published when the session's lock is released. A failure sets Unshown.
 func (ep *Epochs) PublishPrekeys(ctx context.Context) {
 	if d, ok := ep.Cfg.Roster.Device(ep.Device); ok && ep.board.MayWrite() == nil {
 		ep.Ring.Known(d.Ends, d.LastResort())
 	}
+	retrying := ep.Unshown
+	ep.Unshown = false
+	failed := func(err error) {
+		if !history.Quiet(err) && !retrying {
+			ep.Cfg.Log.Warn("chat: prekeys are not published yet", "err", err)
+		}
+		ep.Unshown = true
+	}
 	prekeys, err := ep.Ring.Publications()
 	ep.hist.Writer.Checkpoint() // others encrypt to these keys, so damage to the store must not lose them
 	if err == nil {
-		err = ep.Cfg.Roster.PublishPrekeys(ctx, ep.Device, prekeys)
-	}
-	if err == nil {
+		ep.hist.Writer.Unlocked(func() error { return ep.Cfg.Roster.PublishPrekeys(ctx, ep.Device, prekeys) }, failed)
 		err = ep.Watch(ctx)
 	}
-	if err != nil && !history.Quiet(err) && !ep.Unshown {
-		ep.Cfg.Log.Warn("chat: prekeys are not published yet", "err", err)
+	if err != nil {
+		failed(err)
 	}
-	ep.Unshown = err != nil
 }
 
 // ShowAgain publishes prekeys that could not be published before.

@@ -146,12 +146,13 @@ func (s *Session) close() {
 // and updates their delivery states. It also makes the mesh agent deliver the bundles that
 // waited at the node.
 func (s *Session) resume(ctx context.Context) {
+	s.ifUnlocked(func() { s.runSteps(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys) }) // so that prekeys precede the messages
 	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
-	s.runSteps(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
+	s.runSteps(ctx, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
 	s.indexer.continueInBackground()
 	s.parts.FileWaits.Resume()
 	for id := range s.parts.Undelivered.Ids {

@@ -80,32 +80,45 @@ func (tr *transfers) withFile(ctx context.Context, id chat.MessageID, do func(co
 }
 
 func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change) (chat.Transfer, error) {
-	return tr.withFile(ctx, id, func(ctx context.Context, scheduler chat.Helm, r *history.Record) error {
-		cancel := c.State != nil && *c.State == steer.Cancelled
+	var apply func() error
+	t, err := tr.withFile(ctx, id, func(ctx context.Context, scheduler chat.Helm, r *history.Record) error {
 		if tr.views.transfer(ctx, scheduler, r).Done {
 			return notNow("the file has arrived; there is nothing left to schedule")
 		}
 		if c.Radio != nil && !sentHere(r) {
 			return notNow("only the sender of a file can allow it on a packet radio")
 		}
-		if cancel && sentHere(r) {
+		if cancels(c) && sentHere(r) {
 			return tr.outbox.Recall(ctx, r)
 		}
-		root := r.File.Root
-		if err := scheduleFileAndWhole(ctx, scheduler, r.File, c); err != nil {
-			return err
-		}
-		defer tr.screens.Changed(r)
+		file := *r.File
+		apply = func() error { return tr.reschedule(ctx, scheduler, &file, c) }
+		return nil
+	})
+	if err != nil || apply == nil {
+		return t, err
+	}
+	applyErr := apply()
+	return tr.withFile(ctx, id, func(_ context.Context, _ chat.Helm, r *history.Record) error {
 		tr.views.files.Changed(r.Msg)
-		switch {
-		case !cancel:
-			return nil
-		case tr.views.blobComplete(root): // it has just completed, and another user may need it
-			return scheduler.Steer(ctx, root, steer.Change{State: new(steer.Going)})
-		}
-		return tr.Cfg.Blobs.Drop(ctx, root)
+		tr.screens.Changed(r)
+		return applyErr
 	})
 }
+
+// reschedule changes a file's schedule, and deletes the chunks of a cancelled download. It waits
+// for the disk, so the caller must not hold the session's lock.
+func (tr *transfers) reschedule(ctx context.Context, scheduler chat.Helm, f *history.FileRecord, c steer.Change) error {
+	if err := scheduleFileAndWhole(ctx, scheduler, f, c); err != nil || !cancels(c) {
+		return err
+	}
+	if tr.views.blobComplete(f.Root) { // it has just completed, and another user may need it
+		return scheduler.Steer(ctx, f.Root, steer.Change{State: new(steer.Going)})
+	}
+	return tr.Cfg.Blobs.Drop(ctx, f.Root)
+}
+
+func cancels(c steer.Change) bool { return c.State != nil && *c.State == steer.Cancelled }
 
 func sentHere(r *history.Record) bool { return r.Out && !r.Synced }
 

@@ -140,6 +140,12 @@ func (s *session) burn(n byte) (err error) {
 	return errors.Join(s.secrets.Shred([16]byte{n}), s.secrets.Commit())
 }
 
+func (s *session) logout() (err error) {
+	s.Lock()
+	defer s.Finish(&err)
+	return s.secrets.Close()
+}
+
 func (s *session) has(n byte) bool {
 	value, _ := s.secrets.Get([16]byte{n})
 	return bytes.Equal(value, []byte{n})
@@ -172,7 +178,7 @@ func TestVaultPowerCutAtEveryWrite(t *testing.T) {
 		burned[5] = s.burn(5) == nil
 		kept[6] = s.put(6, false) == nil
 		_ = s.put(7, true)
-		_ = s.secrets.Close()
+		_ = s.logout()
 		return kept, burned
 	}
 	s := newSession()
@@ -252,13 +258,41 @@ func TestSyncIsOutsideTheLockAndBeforeTheNotice(t *testing.T) {
 	}
 }
 
+func TestNothingIsAnnouncedAfterAFailedSync(t *testing.T) {
+	for failure, want := range map[error][]string{chat.ErrFull: {"call", "first", "second"}, store.ErrBroken: {"second"}} {
+		s := newSession()
+		s.Start(nil)
+		s.store.disk.OnOp = func(_, _ string) error { return failure }
+		var got []string
+		s.Lock()
+		must(0, s.Commit(t.Context(), chat.PutKV{}))
+		s.Announce(func() { got = append(got, "first") })
+		s.Unlocked(func() error {
+			got = append(got, "call")
+			return nil
+		}, nil)
+		s.Unlock()
+		must(0, s.put(1, true))
+		if len(got) > 0 {
+			t.Errorf("%v: got %q, want nothing", failure, got)
+		}
+		s.store.disk.OnOp = nil
+		s.Lock()
+		s.Announce(func() { got = append(got, "second") })
+		s.Unlock()
+		if !slices.Equal(got, want) {
+			t.Errorf("after %v: got %q, want %q", failure, got, want)
+		}
+	}
+}
+
 func TestDamagedStoreMakesAnOpenLogFallBack(t *testing.T) {
 	for _, open := range []bool{true, false} {
 		s := newSession()
 		s.Start(nil)
 		must(0, s.put(1, false))
 		if !open {
-			must(0, s.secrets.Close())
+			must(0, s.logout())
 		}
 		if got := secret.NewBox(s.afterPowerCut(1, 1).secrets, identity.PrivateKeyFromSeed([32]byte{1})).FellBack(); got != open {
 			t.Errorf("fell back = %v, want %v", got, open)
@@ -292,7 +326,7 @@ func TestLossOnAFullDiskIsRepairedBeforeTheNextWrite(t *testing.T) {
 }
 
 func TestConstantsMatchTheStore(t *testing.T) {
-	got, want := fmt.Sprint(bucketLog, maxSecret), fmt.Sprint(store.BucketVaultLog, vault.MaxSecret)
+	got, want := fmt.Sprint(BucketLog, maxSecret), fmt.Sprint(store.BucketVaultLog, vault.MaxSecret)
 	if got != want {
 		t.Errorf("bucket and size of a secret = %s, want %s", got, want)
 	}

@@ -16,7 +16,7 @@ var errFrozen = fmt.Errorf("chat: free some space, so that the user's keys can b
 
 // storeIsFull tries a write that changes nothing.
 func (v *loggedVault) storeIsFull() bool {
-	return errors.Is(v.store.Stage(context.Background(), chat.DeleteKV{Bucket: bucketLog}), chat.ErrFull)
+	return errors.Is(v.store.Stage(context.Background(), chat.DeleteKV{Bucket: BucketLog}), chat.ErrFull)
 }
 
 // thaw makes the keyring start over, if that is owed and there is room. The caller holds the lock.

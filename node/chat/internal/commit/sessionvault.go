@@ -36,6 +36,9 @@ func (v *sessionVault) Shred(id [16]byte) error {
 }
 
 func (v *sessionVault) Commit() error {
+	if v.closed {
+		return chat.ErrLocked
+	}
 	if v.w.frozen && len(v.staged) > 0 {
 		return errFrozen
 	}
@@ -50,6 +53,16 @@ func (v *sessionVault) Commit() error {
 		v.w.Checkpoint()
 	}
 	v.erasing = false
+	return nil
+}
+
+// Close refuses further use at once. The files are written and closed at the section's end.
+func (v *sessionVault) Close() error {
+	v.refuseUse()
+	if v.w.store == nil {
+		return v.closeFiles()
+	}
+	v.w.section.closeVault = true
 	return nil
 }
 

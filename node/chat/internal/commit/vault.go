@@ -55,6 +55,9 @@ type loggedVault struct {
 func (v *loggedVault) Get(id [16]byte) ([]byte, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if v.closed {
+		return nil, chat.ErrLocked
+	}
 	for _, c := range []changes{v.staged, v.logged, v.folding} {
 		switch value, ok := c[id]; {
 		case value != nil:
@@ -120,7 +123,7 @@ func (v *loggedVault) appendEntry(erasing bool) bool {
 		return false
 	}
 	name := entryName(v.user, v.next)
-	entry := chat.PutKV{Bucket: bucketLog, Key: name, Value: v.staged.seal(v.head.key, name)}
+	entry := chat.PutKV{Bucket: BucketLog, Key: name, Value: v.staged.seal(v.head.key, name)}
 	if err := v.store.Stage(context.Background(), entry); err != nil {
 		return false // the files may still have room
 	}
@@ -258,11 +261,18 @@ func (v *loggedVault) checkpointIfDue() {
 	}
 }
 
-// Close writes the committed changes to the files, which every release can then read.
-func (v *loggedVault) Close() (err error) {
+// refuseUse drops the uncommitted changes. The caller holds the session's lock.
+func (v *loggedVault) refuseUse() {
 	v.mu.Lock()
+	defer v.mu.Unlock()
 	v.staged.wipe()
 	v.closed = true
+}
+
+// closeFiles writes the committed changes to the files, which every release can then read. Call
+// refuseUse first.
+func (v *loggedVault) closeFiles() (err error) {
+	v.mu.Lock()
 	logging := v.head != nil
 	v.mu.Unlock()
 	if logging {

@@ -14,9 +14,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// bucketLog is store.BucketVaultLog. A key is a user and an entry's number, and its value is one
+// BucketLog is store.BucketVaultLog. A key is a user and an entry's number, and its value is one
 // commit of that user's vault, encrypted.
-const bucketLog = "vault-log"
+const BucketLog = "vault-log"
 
 func entryName(user identity.UserID, number uint64) string {
 	return string(binary.BigEndian.AppendUint64(user[:], number))
@@ -96,7 +96,7 @@ func openLoggedVault(store stagingStore, user identity.UserID, files chat.Vault,
 		v.next = head.first
 		v.lost = head.store != store.Epoch()
 	}
-	for entry, err := range store.List(bucketLog, string(user[:])) {
+	for entry, err := range store.List(BucketLog, string(user[:])) {
 		if err != nil {
 			return nil, fmt.Errorf("read the vault's log: %w", err)
 		}
@@ -123,12 +123,12 @@ const maxDeletions = 512
 // deleteEntries deletes the entries whose numbers are below end, lazily.
 func (v *loggedVault) deleteEntries(end uint64) error {
 	var ops []chat.Op
-	for entry, err := range v.store.List(bucketLog, string(v.user[:])) {
+	for entry, err := range v.store.List(BucketLog, string(v.user[:])) {
 		if err != nil {
 			return err
 		}
 		if entry.Key < entryName(v.user, end) {
-			ops = append(ops, chat.DeleteKV{Bucket: bucketLog, Key: entry.Key})
+			ops = append(ops, chat.DeleteKV{Bucket: BucketLog, Key: entry.Key})
 		}
 	}
 	for some := range slices.Chunk(ops, maxDeletions) {

@@ -8,6 +8,7 @@ package commit
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"outrider/node/chat/internal/chat"
@@ -43,6 +44,7 @@ type Writer struct {
 	mu       sync.Mutex
 	section  section
 	previous chan struct{} // closed when all earlier sections are complete
+	withheld effects       // of sections whose sync found the disk full; guarded by the order of previous
 	lazy     bool          // inside Lazily
 	rowKeys  bool          // inside RowKeys
 
@@ -52,10 +54,11 @@ type Writer struct {
 
 // A section collects what has to follow the writes between one Lock and its Unlock.
 type section struct {
+	effects
 	required   bool           // somebody relies on the writes
 	checkpoint bool           // the vault's own files must be written, usually to erase a secret
 	waits      []func() error // of the staged calls to the mesh agent
-	notices    []func()       // see Announce
+	closeVault bool           // the user has been locked
 	followUps  []func()       // see Then
 }
 
@@ -128,18 +131,21 @@ func (w *Writer) unlock() error {
 			w.cfg.Log.Debug("chat: the agent did not confirm a change", "err", err)
 		}
 	}
-	err := barrier()
+	syncErr := barrier()
+	err := syncErr
 	if err == nil && s.checkpoint {
 		err = w.vault.checkpoint()
 	}
 	<-previous
-	for _, notify := range s.notices {
-		notify()
+	followUps := w.release(s.effects, syncErr)
+	if s.closeVault {
+		err = errors.Join(err, w.vault.closeFiles())
 	}
 	close(done)
 	if err == nil {
-		w.followUp(s.followUps)
+		followUps = append(followUps, s.followUps...)
 	}
+	w.followUp(followUps)
 	w.vault.checkpointIfDue()
 	return err
 }
@@ -201,20 +207,6 @@ func (w *Writer) RowKeys(do func() error) error {
 
 // Checkpoint makes the section end with writing the vault's own files.
 func (w *Writer) Checkpoint() { w.section.checkpoint = w.store != nil }
-
-// Announce calls notify, in order, once the writes so far are durable or have failed. The lock
-// may not be held then.
-func (w *Writer) Announce(notify func()) {
-	select {
-	case <-w.previous:
-		if !w.section.required && !w.section.checkpoint && len(w.section.waits) == 0 && len(w.section.notices) == 0 {
-			notify()
-			return
-		}
-	default:
-	}
-	w.section.notices = append(w.section.notices, notify)
-}
 
 // Then runs step under the lock, once the section has succeeded and the mesh agent has acted on
 // its calls. The user may have logged out by then.
