@@ -45,6 +45,9 @@ const (
 // KindArchive + order (8 B) is an entry of the archive queue. The value is the message ID.
 const KindArchive = 'a'
 
+// KindVaultLog + the key of an entry in a vault's log holds that entry, after the vault was set aside.
+const KindVaultLog = 'l'
+
 // KindCopy + keyed hash of a bundle records, unencrypted, the day on which an archive user
 // decrypted the bundle.
 const KindCopy = 'v'

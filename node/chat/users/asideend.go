@@ -67,7 +67,7 @@ func (s *Service) endOneAside(ctx context.Context, asideID identity.UserID, down
 	if unexpired {
 		return nil
 	}
-	return s.move(ctx, string(asideID[:]), func(p chat.Pair) ([]chat.Op, error) {
+	return s.move(ctx, history.BucketChat, string(asideID[:]), func(p chat.Pair) ([]chat.Op, error) {
 		return []chat.Op{chat.DeleteKV{Bucket: history.BucketChat, Key: p.Key}}, nil
 	})
 }

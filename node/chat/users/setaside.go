@@ -10,6 +10,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/commit"
 )
 
 // asideBatch limits how many values one commit of setAside moves. A stored message has up to 32
@@ -35,6 +36,9 @@ func (s *Service) setAside(ctx context.Context, user identity.UserID) error {
 	if err := s.moveValues(ctx, user, asideID); err != nil {
 		return fmt.Errorf("chat: set content aside: %w", err)
 	}
+	if err := s.moveVaultLog(ctx, user, asideID); err != nil {
+		return fmt.Errorf("chat: set content aside: %w", err)
+	}
 	if err := s.unwatch(ctx, user); err != nil {
 		return fmt.Errorf("chat: set content aside: %w", err)
 	}
@@ -47,7 +51,7 @@ func (s *Service) setAside(ctx context.Context, user identity.UserID) error {
 // moveRows moves messages together with their entries in the expiry index,
 // by which they are found.
 func (s *Service) moveRows(ctx context.Context, user, asideID identity.UserID) error {
-	return s.move(ctx, string(user[:])+string(rune(history.KindExpiry)), func(p chat.Pair) ([]chat.Op, error) {
+	return s.move(ctx, history.BucketChat, string(user[:])+string(rune(history.KindExpiry)), func(p chat.Pair) ([]chat.Op, error) {
 		_, id, ok := history.ParseExpiry(p.Key[len(user)+1:])
 		if !ok {
 			return nil, history.ErrShape
@@ -66,7 +70,18 @@ func (s *Service) moveRows(ctx context.Context, user, asideID identity.UserID) e
 }
 
 func (s *Service) moveValues(ctx context.Context, user, asideID identity.UserID) error {
-	return s.move(ctx, string(user[:]), func(p chat.Pair) ([]chat.Op, error) { return rename(p, asideID), nil })
+	return s.move(ctx, history.BucketChat, string(user[:]), func(p chat.Pair) ([]chat.Op, error) { return rename(p, asideID), nil })
+}
+
+// moveVaultLog keeps the log that a crash has left of the old vault, which holds the keys of the
+// newest rows. In BucketChat it expires with those rows, and does not prevent a rollback.
+func (s *Service) moveVaultLog(ctx context.Context, user, asideID identity.UserID) error {
+	return s.move(ctx, commit.BucketLog, string(user[:]), func(p chat.Pair) ([]chat.Op, error) {
+		return []chat.Op{
+			chat.PutKV{Bucket: history.BucketChat, Key: kindKey(asideID, history.KindVaultLog) + p.Key, Value: slices.Clone(p.Value)},
+			chat.DeleteKV{Bucket: commit.BucketLog, Key: p.Key},
+		}, nil
+	})
 }
 
 // rename returns the operations that move a value of BucketChat to another user ID.
@@ -77,11 +92,11 @@ func rename(p chat.Pair, to identity.UserID) []chat.Op {
 
 // move calls the function for every value under prefix and commits the returned operations in
 // batches. The operations must remove the value, because move repeats until none is left.
-func (s *Service) move(ctx context.Context, prefix string, each func(chat.Pair) ([]chat.Op, error)) error {
+func (s *Service) move(ctx context.Context, bucket, prefix string, each func(chat.Pair) ([]chat.Op, error)) error {
 	for {
 		var ops []chat.Op
 		n := 0
-		for p, err := range s.cfg.Store.List(history.BucketChat, prefix) {
+		for p, err := range s.cfg.Store.List(bucket, prefix) {
 			if err != nil {
 				return err
 			}

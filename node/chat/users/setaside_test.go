@@ -13,6 +13,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/commit"
 )
 
 // TestP04SetAsideAndEnded: content of two messages lies as sessions leave it; it is
@@ -36,6 +37,8 @@ func TestP04SetAsideAndEnded(t *testing.T) {
 		chat.PutRow{Row: chat.Row{User: user, Msg: early, Data: []byte("sealed early")}}, chat.PutRow{Row: chat.Row{User: user, Msg: late, Data: []byte("sealed late")}},
 		chat.PutKV{Bucket: history.BucketChat, Key: expiry(1, early), Value: nil}, chat.PutKV{Bucket: history.BucketChat, Key: expiry(1000, late), Value: nil},
 		chat.PutKV{Bucket: history.BucketChat, Key: record, Value: []byte("sealed record")}, chat.PutKV{Bucket: epochs.BucketWatch, Key: epochs.WatchKey(user, tag), Value: []byte{1}}))
+	entry := string(user[:]) + "00000001"
+	must(st.Commit(t.Context(), chat.PutKV{Bucket: commit.BucketLog, Key: entry, Value: []byte("sealed keys")}))
 	marked := 0
 	aside := chat.AsideID(user, 1)
 	clock := &elapsedClock{}
@@ -65,7 +68,10 @@ func TestP04SetAsideAndEnded(t *testing.T) {
 			t.Errorf("%s is with the user still", id)
 		}
 	}
-	if n := len(keysOf(t, st, string(aside[:]))); n != 3 {
+	if got, _ := st.Get(history.BucketChat, kindKey(aside, history.KindVaultLog)+entry); string(got) != "sealed keys" {
+		t.Errorf("entry of the old vault's log = %q, want it kept", got)
+	}
+	if n := len(keysOf(t, st, string(aside[:]))); n != 4 {
 		t.Errorf("%d values are aside", n)
 	}
 
@@ -86,7 +92,7 @@ func TestP04SetAsideAndEnded(t *testing.T) {
 
 func keysOf(t *testing.T, st chat.Store, prefix string) (keys []string) {
 	t.Helper()
-	for _, bucket := range []string{history.BucketChat, epochs.BucketWatch} {
+	for _, bucket := range []string{history.BucketChat, epochs.BucketWatch, commit.BucketLog} {
 		for p, err := range st.List(bucket, prefix) {
 			if err != nil {
 				t.Fatal(err)
