@@ -10,7 +10,11 @@ import (
 	"time"
 )
 
-const mountPollInterval = 500 * time.Millisecond
+const (
+	mountTable = "/proc/self/mountinfo"
+	mountRetry = 500 * time.Millisecond // while a mount is not done
+	mountRest  = 30 * time.Second       // longest wait for the kernel to report a change
+)
 
 // A mount is a mounted file system. id is the kernel's mount ID and device number, and path is
 // the mount point.
@@ -46,7 +50,7 @@ func unescapeOctal(s string) string {
 }
 
 // Watch calls plugged for each file system that is mounted at or below folder, now or later,
-// until ctx ends. If plugged returns false, it is called again for that mount at the next poll.
+// until ctx ends. If plugged returns false, it is called again for that mount twice a second.
 func Watch(ctx context.Context, folder string, plugged func(at string) (done bool)) error {
 	folder, err := filepath.Abs(folder)
 	if err == nil {
@@ -55,22 +59,27 @@ func Watch(ctx context.Context, folder string, plugged func(at string) (done boo
 	if err != nil {
 		return fmt.Errorf("carry: watch: %w", err)
 	}
-	tick := time.NewTicker(mountPollInterval)
-	defer tick.Stop()
-	for done := map[mount]bool{}; ; {
-		table, err := os.ReadFile("/proc/self/mountinfo")
+	events, err := openMountEvents() // before the table is read, so that no change is missed
+	if err != nil {
+		return fmt.Errorf("carry: watch: %w", err)
+	}
+	defer events.close()
+	for done := map[mount]bool{}; ctx.Err() == nil; {
+		table, err := os.ReadFile(mountTable)
 		if err != nil {
 			return fmt.Errorf("carry: watch: %w", err)
 		}
-		now := map[mount]bool{}
+		now, limit := map[mount]bool{}, mountRest
 		for _, m := range mountsBelow(string(table), folder) {
 			now[m] = done[m] || ctx.Err() != nil || plugged(m.path)
+			if !now[m] {
+				limit = mountRetry
+			}
 		}
-		select {
-		case <-tick.C:
-			done = now
-		case <-ctx.Done():
-			return nil
+		done = now
+		if err := events.wait(ctx, limit); err != nil {
+			return fmt.Errorf("carry: watch: %w", err)
 		}
 	}
+	return nil
 }
