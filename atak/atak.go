@@ -234,6 +234,16 @@ type Config struct {
 	// Room returns an error if there is no space for n more bytes under Dir. It may be nil.
 	Room func(n int64) error
 
+	// Align shortens the delay of a periodic check, so that it shares a wake-up with others. It may be nil.
+	Align func(time.Duration) time.Duration
+
 	// Listen opens the listeners for Stream and HTTPS. If it is nil, they use TCP.
 	Listen func(addr string) (net.Listener, error)
+}
+
+func (c *Config) aligned(period time.Duration) time.Duration {
+	if c.Align == nil {
+		return period
+	}
+	return c.Align(period)
 }

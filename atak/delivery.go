@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	maxBacklog = 2048            // messages in memory per client; further ones are read from the history later
-	sendWindow = 64              // messages in the client's queue, where an urgent one cannot overtake them
-	rescanTime = 24 * time.Hour  // between scans of the history, which also prune the cursor
-	retryTime  = 5 * time.Second // after a failed scan
-	received   = "y"             // the cursor's value for an item that the device has and that never changes
+	maxBacklog = 2048             // messages in memory per client; further ones are read from the history later
+	sendWindow = 64               // messages in the client's queue, where an urgent one cannot overtake them
+	rescanTime = 24 * time.Hour   // between scans of the history, which also prune the cursor
+	retryTime  = 5 * time.Second  // after a failed scan
+	restTime   = 30 * time.Second // longest sleep of a delivery that has nothing to do
+	received   = "y"              // the cursor's value for an item that the device has and that never changes
 )
 
 // A historyLister is a User that can list its whole history. Without it, devices get only unread messages.
@@ -162,6 +163,10 @@ func (d *delivery) run(ctx context.Context) {
 		if d.step(ctx) {
 			continue
 		}
+		if len(d.backlog) == 0 && len(d.waiting) == 0 && !d.cursor.InFlight() {
+			d.rest(ctx, tick)
+			continue
+		}
 		select {
 		case <-d.inbox.ready:
 		case <-tick.C:
@@ -172,6 +177,20 @@ func (d *delivery) run(ctx context.Context) {
 			}
 		case <-ctx.Done():
 		}
+	}
+}
+
+// rest waits for a message, a write to the client or the next scan, and skips the ticks until then.
+func (d *delivery) rest(ctx context.Context, tick *time.Ticker) {
+	select {
+	case <-d.inbox.ready:
+	case <-d.cursor.Wrote():
+	case <-time.After(min(restTime, time.Until(d.nextScan))):
+	case <-ctx.Done():
+	}
+	select {
+	case <-tick.C:
+	default:
 	}
 }
 

@@ -33,6 +33,7 @@ func (m *mailbox) put(msg Message) {
 	if _, ok := m.by[msg.ID]; !ok {
 		if len(m.order) >= maxMailbox || m.text >= m.maxText {
 			m.incomplete.Store(true)
+			signal(m.ready)
 			return
 		}
 		m.order = append(m.order, msg.ID)

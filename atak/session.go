@@ -85,7 +85,7 @@ func (us *userSession) run(ctx context.Context) {
 	defer worker.Wait()
 	defer stop()
 	defer us.clients.end()
-	tick, hour := time.NewTicker(time.Second), time.NewTicker(time.Hour)
+	tick, hour := time.NewTimer(us.env.cfg.aligned(time.Second)), time.NewTicker(time.Hour)
 	defer tick.Stop()
 	defer hour.Stop()
 	for {
@@ -97,6 +97,7 @@ func (us *userSession) run(ctx context.Context) {
 			if us.inbox.incomplete.Swap(false) {
 				for _, c := range us.clients.all() {
 					c.mail.inbox.incomplete.Store(true)
+					signal(c.mail.inbox.ready)
 				}
 			}
 		case <-us.changes.ready:
@@ -106,6 +107,7 @@ func (us *userSession) run(ctx context.Context) {
 		case <-us.positions.ready:
 			us.positions.sendDue(ctx, us.positions.interval())
 		case <-tick.C:
+			tick.Reset(us.env.cfg.aligned(time.Second))
 			if us.clients.endIfIdle() {
 				us.positions.sendDue(ctx, 0) // send each device's last position
 				return

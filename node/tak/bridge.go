@@ -118,7 +118,7 @@ func New(d Deps) (*Bridge, error) {
 		Stream: stream.String(), HTTPS: https.String(), Version: d.Version, ShareWith: d.Settings.ATAK.ShareWith,
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
 		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now, Listen: d.Listen,
-		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask,
+		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask, Align: sleep.Aligned,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.bridge.Store(b)

@@ -18,6 +18,7 @@ func (t *Tracker) Expect(id string) (written func()) {
 		defer t.mu.Unlock()
 		if ok && len(t.expected) < maxEntries {
 			t.expected = append(t.expected, arrival{id, before, acked + waiting})
+			t.signalWrite()
 		}
 	}
 }

@@ -21,6 +21,7 @@ const (
 type Tracker struct {
 	store  *Store
 	socket syscall.RawConn // nil for a pipe, where a write returns when it was read
+	wrote  chan struct{}
 
 	mu      sync.Mutex
 	table   string
@@ -43,7 +44,7 @@ type write struct {
 func (s *Store) Track(conn net.Conn, presumed string) *Tracker {
 	s.closing.Lock() // the device's last connection may be about to confirm events
 	defer s.closing.Unlock()
-	t := &Tracker{store: s, table: presumed, queued: map[string]string{}}
+	t := &Tracker{store: s, wrote: make(chan struct{}, 1), table: presumed, queued: map[string]string{}}
 	for {
 		wrapper, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
@@ -94,6 +95,7 @@ func (t *Tracker) Queue(key, value string) (written func()) {
 			defer t.mu.Unlock()
 			if _, current := t.queued[key]; current {
 				t.written = append(t.written, write{key, value, acked + waiting, time.Now()})
+				t.signalWrite()
 			}
 		}
 	}
@@ -144,6 +146,23 @@ func (t *Tracker) Poll() bool {
 		}
 	}
 	return ok
+}
+
+// InFlight reports whether Poll or Arrived still waits for TCP to acknowledge an event.
+func (t *Tracker) InFlight() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.expected) > 0 || slices.ContainsFunc(t.written, func(w write) bool { return w.end > t.acked })
+}
+
+// Wrote signals to one receiver that InFlight may have become true.
+func (t *Tracker) Wrote() <-chan struct{} { return t.wrote }
+
+func (t *Tracker) signalWrite() {
+	select {
+	case t.wrote <- struct{}{}:
+	default:
+	}
 }
 
 // Heard is called for each event that the client sends.
