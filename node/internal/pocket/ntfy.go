@@ -14,6 +14,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
+	"outrider/node/internal/sleep"
 	"outrider/node/lang"
 )
 
@@ -128,10 +129,11 @@ func (s *Service) subscribe(ctx context.Context, r *httpd.Request, topics []*top
 		return ntfyEvent{ID: randomID(), Time: s.alerts.now().Unix(), Event: event, Topic: r.PathValue("topics")}
 	}
 	emit(append([]ntfyEvent{control("open")}, s.news(r, topics)...)...)
-	look, keepalive := time.Tick(lookEvery), time.Tick(keepaliveEvery)
+	look, keepalive := time.After(sleep.Aligned(lookEvery)), time.Tick(keepaliveEvery)
 	for slices.ContainsFunc(topics, func(t *topic) bool { return t.notice != "ENDED" }) {
 		select {
 		case <-look:
+			look = time.After(sleep.Aligned(lookEvery))
 			emit(s.news(r, topics)...)
 		case <-keepalive:
 			emit(control("keepalive"))
