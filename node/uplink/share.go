@@ -69,6 +69,7 @@ type share struct {
 	present func(context.Context, []coresync.Name) ([]bool, error)
 	found   func(coresync.Name)
 	upload  func(d *deferred, done func())
+	idler   idler
 
 	mu       sync.Mutex
 	items    map[parcelKey]*deferred
@@ -116,6 +117,7 @@ func (s *share) defers(it coresync.Item) bool {
 		return false
 	}
 	s.items[d.key()] = d
+	s.idler.wake()
 	if d.due.Before(s.next) {
 		s.next = d.due
 	}
@@ -149,11 +151,23 @@ func (s *share) waiting() (n int) {
 	return n
 }
 
+// pause waits for the next tick at which an item may be due.
+func (s *share) pause(ctx context.Context) {
+	s.mu.Lock()
+	idle := len(s.items) == 0
+	s.mu.Unlock()
+	if idle {
+		s.idler.wait(ctx, shareTick)
+	} else {
+		sleep.For(ctx, shareTick)
+	}
+}
+
 func (s *share) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		batch := s.due()
 		if len(batch) == 0 {
-			sleep.For(ctx, shareTick)
+			s.pause(ctx)
 			continue
 		}
 		names := make([]coresync.Name, len(batch))

@@ -119,6 +119,7 @@ func New(d Deps) *Uplink {
 	c.ProxyOnly = d.ProxyOnly
 	c.Policy = d.Policy
 	c.Dial = d.Dial
+	c.Align = sleep.AlignedTick
 	c.Member = d.Member
 	c.Metering = coresync.Metering{DailyBytes: int64(d.Settings.DailyMB) * 1e6, File: d.file("usage")}
 	c.Metering.Minimum, _ = bundle.ParsePrecedence(d.Settings.MinPrecedence) // validated; empty is routine
@@ -282,6 +283,7 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	c.repairer = newRepairer(unit, u.edge.Present, &u.repairs, u.node.Log)
 	c.store.uploaded = c.repairer.sentAgain
 	c.verifier = newVerifier(c.repairer, u.edge.Status, u.node.file(sweepFile))
+	c.feed.OnLost = c.verifier.idler.wake
 	events := u.node.Agent.Events()
 	defer events.Close()
 	u.set(c, c.agent, unit)
@@ -392,7 +394,7 @@ func (c *session) serveConnection(ctx, up context.Context) {
 		c.download(ctx)
 	})
 	for ctx.Err() == nil && !c.canRetryUploads() {
-		sleep.For(ctx, mailboxInterval)
+		sleep.For(ctx, sleep.Aligned(mailboxInterval))
 	}
 	end()
 }

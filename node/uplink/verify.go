@@ -78,6 +78,7 @@ type verifier struct {
 	status func() coresync.Status
 	marker string // path of sweepFile
 	losses *rate.Limiter
+	idler  idler // must also be woken when Status.LostFeeds changes
 
 	// These belong to run.
 	credit    int64 // bytes
@@ -143,6 +144,7 @@ func newVerifier(items acknowledged, status func() coresync.Status, marker strin
 func (v *verifier) probe(n int) { v.checkNow(v.items.probe(n)...) }
 
 func (v *verifier) checkNow(list ...check) {
+	defer v.idler.wake()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, c := range list {
@@ -152,6 +154,7 @@ func (v *verifier) checkNow(list ...check) {
 
 // recheck queues the bundles of a check by the mesh's schedule.
 func (v *verifier) recheck(r mesh.Recheck) {
+	defer v.idler.wake()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, b := range r.Bundles {
@@ -167,6 +170,7 @@ func (v *verifier) recheck(r mesh.Recheck) {
 
 // sweepNow starts a sweep that needs no credit, from the beginning.
 func (v *verifier) sweepNow() {
+	defer v.idler.wake()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.sweep = sweep{urgent: true, below: math.MaxUint32}
@@ -189,8 +193,21 @@ func (v *verifier) run(ctx context.Context) {
 			v.probe(probeAfterReset)
 		}
 		if !st.Up || time.Since(st.Since) < verifyDelay || !v.checkNext(ctx, st) {
-			sleep.For(ctx, verifyTick)
+			v.pause(ctx)
 		}
+	}
+}
+
+// pause waits for the next tick at which a check may be possible.
+func (v *verifier) pause(ctx context.Context) {
+	v.mu.Lock()
+	queued := len(v.now.list) > 0 || slices.ContainsFunc(v.due[:], func(q checkQueue) bool { return len(q.list) > 0 })
+	idle := !queued && !v.sweep.urgent && time.Until(v.sweep.start) > maxIdle
+	v.mu.Unlock()
+	if idle {
+		v.idler.wait(ctx, verifyTick)
+	} else {
+		sleep.For(ctx, sleep.AlignedTick(verifyTick))
 	}
 }
 

@@ -43,6 +43,9 @@ type Config struct {
 
 	Member *Membership // lets the core obey the network's revocations; may be nil
 
+	// Align shortens the delay of a periodic check, so that it shares a wake-up with others. It may be nil.
+	Align func(time.Duration) time.Duration
+
 	// Dial replaces the network, with its proxies and name resolution, for tests in virtual time. It may be nil.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -55,6 +58,13 @@ func (c Config) policy() (pins []string, ways []way.Way) {
 }
 
 func (c Config) proxyOnly() bool { return c.ProxyOnly != nil && c.ProxyOnly() }
+
+func (c Config) aligned(period time.Duration) time.Duration {
+	if c.Align == nil {
+		return period
+	}
+	return c.Align(period)
+}
 
 const (
 	maxServers  = 8

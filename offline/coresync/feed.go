@@ -43,6 +43,9 @@ type Reader interface {
 // A Feed downloads a node's mailboxes from one core in order of precedence. It outlives
 // connections, and continues where the last one ended.
 type Feed struct {
+	// OnLost is called after Status.LostFeeds has grown. Set it before Run, or leave it nil.
+	OnLost func()
+
 	edge   *Edge
 	reader Reader
 	core   [16]byte
@@ -186,7 +189,7 @@ func (f *Feed) poll(ctx context.Context, s *session, q question) (a answer, err 
 				return a, errFeedGone
 			}
 			return r.answer, r.err
-		case <-time.After(time.Until(f.looked.Add(feedTick))):
+		case <-time.After(min(time.Until(f.looked.Add(feedTick)), f.edge.cfg.aligned(feedTick))):
 			f.checkpoint(checkpointSave)
 			if err := f.follow(ctx, s); err != nil {
 				return a, err
@@ -352,6 +355,9 @@ func (f *Feed) change(ctx context.Context, s *session, tags []identity.Tag, want
 		f.handle = a.Data
 		if f.lost { // counted only now, when the new instance answers
 			f.edge.updateStatus(func(st *Status) { st.LostFeeds++ })
+			if f.OnLost != nil {
+				f.OnLost()
+			}
 		}
 	}
 	for _, tag := range tags {

@@ -62,6 +62,7 @@ type session struct {
 	batches batcher                        // collects uploads into batches
 
 	mu          sync.Mutex
+	published   chan struct{}              // closed by the next publish; nil unless watchPublishes waits for one
 	quickest    time.Duration              // shortest response time of the mailbox service
 	seq         uint64                     // number of the latest publish
 	inFlight    map[uint64]*pendingPublish // unanswered publishes, by number
@@ -180,6 +181,10 @@ func (s *session) track(subject string, size int, fail context.CancelCauseFunc) 
 	defer s.mu.Unlock()
 	s.seq++
 	s.inFlight[s.seq] = &pendingPublish{subject: subject, size: size, sent: time.Now(), fail: fail}
+	if s.published != nil {
+		close(s.published)
+		s.published = nil
+	}
 	return s.seq
 }
 
@@ -213,6 +218,23 @@ func (s *session) watchPublishes() {
 		case <-tick.C:
 			s.failLost(time.Now())
 		}
+		s.awaitPublish()
+	}
+}
+
+// awaitPublish returns when a publish is in flight, or the connection has ended.
+func (s *session) awaitPublish() {
+	s.mu.Lock()
+	if len(s.inFlight) > 0 {
+		s.mu.Unlock()
+		return
+	}
+	published := make(chan struct{})
+	s.published = published
+	s.mu.Unlock()
+	select {
+	case <-published:
+	case <-s.ctx.Done():
 	}
 }
 

@@ -72,13 +72,11 @@ func (e *Edge) connect(ctx context.Context) (*session, error) {
 // enforcePolicy closes the connection of s when it is direct and a policy forbids that, or when
 // the list of routes changes.
 func (e *Edge) enforcePolicy(s *session) {
-	tick := time.NewTicker(policyEvery)
-	defer tick.Stop()
 	for (s.monitor.way.Proxied() || !e.cfg.proxyOnly()) && slices.Equal(s.ways, e.ways()) {
 		select {
 		case <-s.ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(e.cfg.aligned(policyEvery)):
 		}
 	}
 	s.monitor.cut()

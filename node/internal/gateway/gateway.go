@@ -269,7 +269,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 		s.renew(ctx, unit, distant)
 	}
 	if s.backhaul != nil {
-		return time.After(min(gatewayTick, time.Until(s.subscribe)))
+		return time.After(min(sleep.Aligned(gatewayTick), time.Until(s.subscribe)))
 	}
 	return time.After(min(memberTick, time.Until(s.subscribe)))
 }

@@ -24,3 +24,11 @@ func Aligned(d time.Duration) time.Duration {
 	now := time.Now()
 	return Floor(now.Add(d)).Sub(now)
 }
+
+// AlignedTick is like Aligned, but also aligns a period that divides a second.
+func AlignedTick(period time.Duration) time.Duration {
+	if period >= time.Second {
+		return Aligned(period)
+	}
+	return (Aligned(time.Second)-1)%period + 1
+}
