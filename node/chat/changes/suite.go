@@ -84,7 +84,11 @@ func (c *Changes) convert(ctx context.Context, id chat.MessageID, f content.File
 	}
 	aes.Original = f.Seal.Blob.Root
 	kept := false
-	c.Locked(func() { kept, err = c.converted(ctx, id, aes) })
+	// A confirmation for packet radios does not pass: it was given for one transmission.
+	err = chat.PassRule(ctx, c.Cfg.Agent, aes.Original, aes.Seal.Blob.Root)
+	if err == nil {
+		c.Locked(func() { kept, err = c.converted(ctx, id, aes) })
+	}
 	if !kept {
 		c.dropBlob(ctx, aes.Seal.Blob.Root)
 	}
@@ -113,10 +117,6 @@ func (c *Changes) converted(ctx context.Context, id chat.MessageID, aes content.
 	r, err := c.hist.Get(id)
 	if err != nil || r.File == nil || r.File.Root != aes.Original || r.Sealed != nil {
 		return false, nil
-	}
-	// A confirmation for packet radios does not pass: it was given for one transmission.
-	if err := chat.PassRule(ctx, c.Cfg.Agent, aes.Original, aes.Seal.Blob.Root); err != nil {
-		return false, err
 	}
 	t := c.hist.Begin()
 	r.File = &history.FileRecord{Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before}
