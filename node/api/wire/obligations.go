@@ -3,8 +3,9 @@ package wire
 // Obligations is the response of GET /v1/obligations.
 type Obligations struct {
 	Obligations []Obligation `json:"obligations"`
-	More        int          `json:"more,omitempty"` // how many were left out
-	Ended       []Obligation `json:"ended"`          // emergencies that other users have ended recently
+	More        int          `json:"more,omitempty"`    // how many were left out
+	Ended       []Obligation `json:"ended"`             // emergencies that other users have ended recently
+	Partial     bool         `json:"partial,omitempty"` // older messages are still being indexed
 }
 
 // An Obligation is something that stays in the user's sight until it is settled.

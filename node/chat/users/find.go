@@ -322,7 +322,7 @@ func (f *finder) walk(l search.List, i, step, n int) (out []chat.Message, next i
 }
 
 func (f *finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
-	if err := f.indexer.needAll(ctx); err != nil {
+	if err := f.indexer.needUrgent(ctx); err != nil {
 		return nil, err
 	}
 	var ids []chat.MessageID

@@ -19,7 +19,7 @@ import (
 const rowsAtLogin = 1000
 
 // An indexer fills a session's index after login, in the background. A request that needs more of
-// the index than is there takes the missing steps itself, so it never gets a partial answer.
+// the index than is there takes the missing steps itself, unless it allows a partial answer.
 type indexer struct {
 	base
 	index   *index
@@ -31,6 +31,7 @@ type indexer struct {
 	stepping sync.Mutex
 	scan     *delivery.LoginScan
 	done     atomic.Bool
+	failed   atomic.Bool // the background job has given up
 
 	listable    atomic.Bool // needLastMessages has succeeded
 	lastArrival uint64      // at login; later messages are indexed as they arrive
@@ -58,9 +59,27 @@ func (in *indexer) continueInBackground() {
 	}
 	in.jobs.Go(func(ctx context.Context) {
 		if err := in.needAll(ctx); err != nil && !history.Quiet(err) {
+			in.failed.Store(true)
 			in.Cfg.Log.Warn("chat: cannot index all messages; the next search tries again", "err", err)
 		}
 	})
+}
+
+type partialKey struct{}
+
+// AllowPartial returns a context with which alerts and obligations are listed at once, from the
+// messages that are indexed so far. Those include all that have arrived since the login. If partial
+// is true, the caller must ask again later.
+func AllowPartial(ctx context.Context, s *Session) (_ context.Context, partial bool) {
+	return context.WithValue(ctx, partialKey{}, true), !s.indexer.done.Load()
+}
+
+// needUrgent is needAll, unless ctx is from AllowPartial.
+func (in *indexer) needUrgent(ctx context.Context) error {
+	if ctx.Value(partialKey{}) != nil && !in.failed.Load() {
+		return nil
+	}
+	return in.needAll(ctx)
 }
 
 // needAll returns when the index is complete. Like all need methods, it takes the session's lock.

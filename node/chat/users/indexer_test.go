@@ -101,6 +101,27 @@ func TestAnswersAreCompleteWhileIndexing(t *testing.T) {
 	})
 }
 
+func TestANewFlashAlertsBeforeTheIndexIsComplete(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		p.seedHistory()
+		s := p.loginWithoutJobs()
+		p.da.send(chat.Draft{To: with(p.bob.id), Text: "move", Precedence: bundle.Flash})
+		p.settle()
+		ctx, partial := AllowPartial(t.Context(), s)
+		alerts := must(s.finder.Alerts(ctx))
+		must(s.OpenMessages(ctx))
+		must(s.PersonalItems(ctx))
+		if len(alerts) != 1 || alerts[0].Text != "move" || !partial || s.indexer.done.Load() {
+			t.Fatalf("got %+v, partial = %t; want the new FLASH from an incomplete index", alerts, partial)
+		}
+		must(0, s.indexer.needAll(t.Context()))
+		ctx, partial = AllowPartial(t.Context(), s)
+		if got := len(must(s.finder.Alerts(ctx))); got != 2 || partial {
+			t.Errorf("after indexing: got %d alerts, partial = %t; want 2 and false", got, partial)
+		}
+	})
+}
+
 func TestHistoryChangesWhileIndexing(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		ctx, ids := t.Context(), p.seedHistory()

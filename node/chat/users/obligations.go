@@ -44,7 +44,7 @@ type obligations struct {
 // OpenMessages lists the user's open messages in no particular order. An order and its
 // repetitions count once.
 func (ob *obligations) OpenMessages(ctx context.Context) ([]OpenMessage, error) {
-	if err := ob.finder.indexer.needAll(ctx); err != nil {
+	if err := ob.finder.indexer.needUrgent(ctx); err != nil {
 		return nil, err
 	}
 	var ids []chat.MessageID
@@ -191,8 +191,8 @@ func (ob *obligations) changeReminder(ctx context.Context, id chat.MessageID, ch
 
 // PersonalItems lists the personal items of all spaces, including deleted ones, by ascending
 // version. Unlike Items.List, it does not read the other objects of the map.
-func (ob *obligations) PersonalItems() (out []chat.Item, err error) {
-	if err := ob.finder.indexer.needAll(context.Background()); err != nil {
+func (ob *obligations) PersonalItems(ctx context.Context) (out []chat.Item, err error) {
+	if err := ob.finder.indexer.needUrgent(ctx); err != nil {
 		return nil, err
 	}
 	err = ob.locked(func() error {

@@ -44,7 +44,8 @@ func (s Service) List(ctx context.Context, c httpd.Caller) (out wire.Obligations
 	if !ok {
 		return out, chat.ErrLocked
 	}
-	items, err := session.PersonalItems()
+	ctx, partial := users.AllowPartial(ctx, session)
+	items, err := session.PersonalItems(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -54,6 +55,7 @@ func (s Service) List(ctx context.Context, c httpd.Caller) (out wire.Obligations
 	}
 	now, within := s.Now(), cmp.Or(s.ConfirmWithin(c.User), defaultConfirmWithin)
 	out = listEmergencies(items, now)
+	out.Partial = partial
 	slices.SortFunc(messages, func(a, b users.OpenMessage) int {
 		return cmp.Or(cmp.Compare(b.Precedence, a.Precedence), b.Sent.Compare(a.Sent))
 	})

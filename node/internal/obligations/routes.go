@@ -22,7 +22,8 @@ func (s Service) Routes() (t httpd.Table) {
 			"map object in `emergency`, and `answers`. An `order` has a `message` that the user has not acknowledged. " +
 			"`unconfirmed` has an own FLASH or IMMEDIATE `message`, and is `overdue` from `due` on. Its `missing` lists " +
 			"recipients with a `reason`: `no_keys`, `no_contact`, `underway`, `at_node`, `unread`, `unacknowledged`, " +
-			"`outdated`, `expired` or `failed`. `ended` lists the emergencies whose end arrived in the last 10 minutes.",
+			"`outdated`, `expired` or `failed`. `ended` lists the emergencies whose end arrived in the last 10 minutes. " +
+			"Just after a login, `partial` means that older entries may be missing: ask again.",
 	})
 	t.Handle("POST /v1/obligations/{id}/answer", httpd.Active, httpd.JSON(s.answer), httpd.Objects).Describe(httpd.Doc{
 		Summary: "Answer an emergency", Request: wire.NewEmergencyAnswer{},
@@ -80,7 +81,7 @@ func (s Service) answer(r *httpd.Request) (any, error) {
 		text.Text = cmp.Or(in.Text, "On my way")
 		text.Precedence = bundle.Priority // a person in distress should not have to tap an alert for each helper
 	}
-	target, err := s.othersEmergency(r.User, r.PathValue("id"))
+	target, err := s.othersEmergency(r.Context(), r.User, r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +94,13 @@ func (s Service) answer(r *httpd.Request) (any, error) {
 	return nil, emergency.Answer(r.Context(), r.Session.Talk().Items(), target, in.Answer)
 }
 
-func (s Service) othersEmergency(user identity.UserID, id string) (chat.Item, error) {
+func (s Service) othersEmergency(ctx context.Context, user identity.UserID, id string) (chat.Item, error) {
 	session, ok := s.Session(user)
 	if !ok {
 		return chat.Item{}, chat.ErrLocked
 	}
-	items, err := session.PersonalItems()
+	ctx, _ = users.AllowPartial(ctx, session) // an emergency that was listed is indexed
+	items, err := session.PersonalItems(ctx)
 	if err != nil {
 		return chat.Item{}, err
 	}

@@ -15,6 +15,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/chat/users"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/obligations"
 )
@@ -93,7 +94,7 @@ func (a *alerts) of(ctx context.Context, c httpd.Caller) (_ []alert, err error) 
 	in.reading.Lock()
 	defer in.reading.Unlock()
 	a.mu.Lock()
-	stale, newest := in.causes == nil || time.Since(in.read) >= rereadAfter, in.newest
+	stale, newest := in.causes == nil || in.partial || time.Since(in.read) >= rereadAfter, in.newest
 	if stale {
 		in.read = time.Now()
 	}
@@ -143,9 +144,16 @@ type summary struct {
 	causes map[string]string    // the kind of alert for each
 	due    map[string]time.Time // causes of the kind UNCONFIRMED, and when each begins
 	counts wire.ObligationCounts
+
+	partial bool // older messages were not indexed yet
 }
 
 func (a *alerts) summarise(ctx context.Context, c httpd.Caller, newest chat.MessageID) (summary, error) {
+	session, ok := a.obligations.Session(c.User)
+	if !ok {
+		return summary{}, chat.ErrLocked
+	}
+	ctx, partial := users.AllowPartial(ctx, session)
 	urgent, err := c.Session.Talk().Find().Alerts(ctx)
 	if err != nil {
 		return summary{}, err
@@ -161,7 +169,7 @@ func (a *alerts) summarise(ctx context.Context, c httpd.Caller, newest chat.Mess
 	if m, err := c.Session.Message(ctx, newest); err == nil && m.Unread {
 		causes[m.ID.String()] = "MESSAGE"
 	}
-	s := summary{causes: causes, due: map[string]time.Time{}}
+	s := summary{causes: causes, due: map[string]time.Time{}, partial: partial}
 	s.addObligations(open, a.now().Add(-time.Since(a.started)))
 	return s, nil
 }

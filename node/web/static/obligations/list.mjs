@@ -83,7 +83,7 @@ export function follow() {
     }
     const temporary = response.error?.code === 'unreachable' || response.error?.status >= 429;
     const pause = temporary ? RETRY_MS : nextChange();
-    if (stale) soon();
+    if (stale || response.partial) soon();
     else if (pause < Infinity) timer = setTimeout(soon, pause);
   };
   const stops = [
