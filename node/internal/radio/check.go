@@ -17,6 +17,9 @@ const (
 	silentRounds = 3 // in a row, after which a check is given up
 	firstRecheck = 5 * time.Second
 	pingLife     = 30 * time.Second // for which a late answer counts
+	// answerReserve is the part of the reply budget below which no round begins. Without it, nodes
+	// that check each other could not answer, and would take each other for switched off.
+	answerReserve = replyBurst / 4
 )
 
 // A check is the schedule and the progress for one route.
@@ -117,7 +120,7 @@ func (s *station) runChecks(now time.Time) (next time.Time) {
 	if !due(next, now) {
 		return next
 	}
-	if s.replies.TokensAt(now) < 0 {
+	if s.replies.TokensAt(now) < answerReserve {
 		return now.Add(time.Second)
 	}
 	s.beginRound(now)
@@ -134,7 +137,7 @@ func (s *station) methodsToAsk(r *route, now time.Time) method {
 	switch {
 	case c.running && c.worked&byBroadcast != 0:
 		return all
-	case c.running, r.blocked() == byBroadcast:
+	case c.running, r.blocked() == byBroadcast, r.undecided():
 		return all | byUnicast
 	case r.blocked() != 0 && now.Sub(c.toldAt) > s.evidenceLife()/2:
 		return all
@@ -158,12 +161,17 @@ func (s *station) beginRound(now time.Time) {
 		c.telling = r.blocked()
 		c.optional = false
 	}
-	datagrams := 0
+	datagrams, unlikely := 0, 0 // the latter are answers by a method that has just failed
 	for _, m := range broadcastMethods {
 		asked := slices.DeleteFunc(slices.Clone(list), func(r *route) bool { return r.check.asked&m == 0 })
 		if len(asked) > 0 {
 			s.ping(m, s.addresses(m)[0], asked, now)
 			datagrams += 1 + len(asked)
+		}
+		for _, r := range asked {
+			if r.check.running && r.missed(1)&m != 0 {
+				unlikely++
+			}
 		}
 	}
 	for _, r := range list {
@@ -172,7 +180,7 @@ func (s *station) beginRound(now time.Time) {
 			datagrams += 2
 		}
 	}
-	s.mayReply(datagrams*pingSize, now)
+	s.mayReply((datagrams-unlikely)*pingSize, now)
 	s.rounds.end = now.Add(jitter(time.Second) + 3*time.Duration(datagrams)*s.airtime(pingSize))
 }
 
@@ -211,7 +219,7 @@ func (s *station) endRound(r *route, now time.Time) {
 			r.misses[i] = min(r.misses[i]+1, blockedMisses)
 		}
 	}
-	if c.running && r.missed(1) != r.blocked() || c.told != r.blocked() {
+	if r.undecided() || c.told != r.blocked() {
 		c.running, c.due = true, now
 		return
 	}

@@ -207,3 +207,26 @@ func TestSilenceStopsChecksAndCopies(t *testing.T) {
 		})
 	})
 }
+
+func TestAnInterruptedCheckContinues(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		onlyUnicast := func(_, to int, dst netip.Addr) bool { return to == 3 && dst != addrOf(3) }
+		h, deaf := a.hosts[0], a.hosts[3]
+		await := func(what string, holds func(*route) bool) {
+			t.Helper()
+			for done, began := false, time.Now(); !done; time.Sleep(100 * time.Millisecond) {
+				h.each(func(s *station) { done = holds(s.routes[deaf.cfg.Self]) })
+				if time.Since(began) > time.Minute {
+					t.Fatalf("got the blocks %+v after a minute, want %s", h.Status()[0].Blocks, what)
+				}
+			}
+		}
+		a.set(func() { a.drops = onlyUnicast })
+		h.doubt(deaf)
+		await("a first miss", (*route).undecided)
+		a.set(func() { a.drops = func(from, to int, _ netip.Addr) bool { return from == 3 || to == 3 } })
+		await("the end of the check", func(r *route) bool { return !r.check.running })
+		a.set(func() { a.drops = onlyUnicast })
+		await("both methods blocked", func(r *route) bool { return r.blocked() == byBroadcast })
+	})
+}

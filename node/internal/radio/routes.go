@@ -94,6 +94,9 @@ func (r *route) missed(times int) (failed method) {
 
 func (r *route) blocked() method { return r.missed(blockedMisses) }
 
+// undecided reports whether a method has failed, but not often enough to count as blocked.
+func (r *route) undecided() bool { return r.missed(1) != r.blocked() }
+
 // unicastOnly reports whether no broadcast passes, in one direction at least.
 func (r *route) unicastOnly() bool { return r.blocked() == byBroadcast || r.unheard == byBroadcast }
 
