@@ -211,8 +211,8 @@ func (a *Announcer) announceIfDue(now time.Time) time.Duration {
 	return a.talk.next.Sub(now)
 }
 
-// followQuiet updates a.quiet, and restarts the fast announcements when an interface may send
-// again. The caller holds a.mu.
+// followQuiet updates a.quiet. When an interface may send again, it joins the group there and
+// restarts the fast announcements. The caller holds a.mu.
 func (a *Announcer) followQuiet(now time.Time) {
 	was := a.quiet
 	a.quiet = map[string]bool{}
@@ -223,6 +223,7 @@ func (a *Announcer) followQuiet(now time.Time) {
 				a.talk.begin(now)
 			}
 		}
+		w.joinUnless(a.quiet)
 	}
 }
 

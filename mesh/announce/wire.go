@@ -35,6 +35,8 @@ type groupSocket struct {
 
 	on    []here.Addr  // one address for each interface in use
 	addrs []netip.Addr // all addresses of those interfaces
+
+	unjoined []here.Addr // the part of on that joinUnless has not handled yet
 }
 
 func openIPv4() (*groupSocket, error) {
@@ -112,10 +114,20 @@ func (w *groupSocket) follow(all []here.Addr, filter func(here.Addr) bool) (fres
 			continue
 		}
 		w.on = append(w.on, a)
-		// Joining again fails harmlessly, and is needed for an interface that has come back.
-		_ = w.join(&net.Interface{Index: a.Index, Name: a.Iface})
 	}
+	w.unjoined = slices.Clone(w.on) // joining again fails harmlessly, and is needed for an interface that has come back
 	return fresh
+}
+
+// joinUnless joins the group on the interfaces that are not quiet. The kernel reports each join
+// twice, which takes a second of a slow radio, and only a node that announces itself discovers others.
+func (w *groupSocket) joinUnless(quiet map[string]bool) {
+	for _, a := range w.unjoined {
+		if !quiet[a.Iface] {
+			_ = w.join(&net.Interface{Index: a.Index, Name: a.Iface})
+		}
+	}
+	w.unjoined = slices.DeleteFunc(w.unjoined, func(a here.Addr) bool { return !quiet[a.Iface] })
 }
 
 func (w *groupSocket) send(b []byte, index int) error {
