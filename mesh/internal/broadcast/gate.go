@@ -28,11 +28,16 @@ const slowFrame = time.Second
 
 // RadioFree returns when the radio of a very slow IP channel has sent this node's last frame.
 // It may drop another that comes sooner, be it a hello or a FLASH. Faster radios are always free.
+// At the start, nodes with an urgent message go first.
 func (e *Engine) RadioFree() Time {
 	if e.timing().frame <= slowFrame {
 		return 0
 	}
-	return max(e.pacer.leaves+e.pacer.rest, e.startup.clear)
+	free := max(e.pacer.leaves+e.pacer.rest, e.startup.clear)
+	if e.Alerting() {
+		return free
+	}
+	return max(free, e.startup.yield)
 }
 
 // Alerting reports whether an urgent message of this node waits to be sent.
