@@ -58,6 +58,9 @@ func (s *station) answerTime(asker *peer, now time.Time) time.Time {
 		if asker.Node < s.cfg.Self {
 			rank++ // it may have started together with this node
 		}
+		if rank > 0 {
+			now = later(now, s.startDrained())
+		}
 		return later(now, s.spacing.listen).Add(rank * 2 * s.airtime(beaconSize))
 	}
 	return now.Add(s.lull() - startLull/3 + rank*s.rankSlot()/4)
@@ -181,6 +184,9 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 		s.setHearing(b.multicast || h.Flags&flagSubnet == 0, b.subnet || h.Flags&flagSubnet != 0, now)
 		if first && s.survey.verdict == unmeasured || in.pair.Index != 0 && s.slow(now) {
 			b.hello = now.Add(s.helloPause(now))
+			if s.slow(now) {
+				b.hello = later(b.hello, s.startDrained().Add(s.helloPause(now)/2))
+			}
 		}
 		echoed := slices.Contains(in.echoes, s.session) // so it is no recording
 		b.twoWay = b.twoWay || echoed

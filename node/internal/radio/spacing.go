@@ -8,7 +8,7 @@ import "time"
 // If no two probes ever arrive close together, the channel is slow, and beacons alone decide.
 
 const (
-	// pairWait is the longest that a station waits for the second beacon of a pair.
+	// pairWait is how long a station waits for the second beacon of a pair, unless the gaps show more.
 	pairWait = 2 * time.Second
 	// slowPairs is how many pairs a verdict needs. One alone may have met a pause of the machine.
 	slowPairs = 2
@@ -49,7 +49,7 @@ func (s *station) hearPair(p *peer, seq uint32, part pairPart) (repeated bool) {
 	if part.Index == 1 {
 		p.pairSeq, p.pairBegan = seq, g.last
 	}
-	wait := pairWait
+	wait := min(max(pairWait, 6*g.gap), 3*pairWait) // radios take turns, so others come between the two
 	if g.pairs > 0 {
 		wait = min(3*g.gap, pairWait)
 	}
@@ -61,6 +61,13 @@ func (s *station) hearPair(p *peer, seq uint32, part pairPart) (repeated bool) {
 func (s *station) slow(now time.Time) bool {
 	g := &s.spacing
 	return s.survey.verdict == unmeasured && g.pairs > 0 && !g.narrow() && s.saying(fast, now) == 0
+}
+
+// startDrained estimates when a slow radio has sent what nodes queue if they start together: a
+// pair each, and the kernel's two IGMP reports. Those are not heard, and delay the first answer.
+func (s *station) startDrained() time.Time {
+	nodes := time.Duration(min(len(s.peers), maxEchoes) + 1)
+	return s.started.Add(nodes * s.spacing.gap * 7 / 2)
 }
 
 // listening reports whether the station sends nothing, because pairs of others may still be queued.

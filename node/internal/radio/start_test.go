@@ -56,15 +56,28 @@ func (a *air) addAgent(always bool) (*mesh.Shell, *memstore.Store) {
 	return agent, store
 }
 
+// reportMembership sends the two IGMP reports with which Linux joins the probes' group.
+func (h *host) reportMembership() {
+	report := func() { h.air.set(func() { h.enqueue(outgoing{data: make([]byte, 12), to: addrOf(200)}) }) }
+	if rand.N(4) == 0 { // it races with the first beacons
+		report()
+	} else {
+		time.AfterFunc(10*time.Millisecond, report)
+	}
+	time.AfterFunc(rand.N(time.Second), report)
+}
+
 // firstFlash switches five nodes on, and returns when all have a FLASH that one writes after a delay.
 func (a *air) firstFlash(t *testing.T, delay time.Duration, always bool) (took time.Duration) {
 	a.during(t, func(t *testing.T) {
 		var agents []*mesh.Shell
 		var stores []*memstore.Store
+		stagger := time.Millisecond + rand.N(400*time.Millisecond)
 		for range 5 {
 			agent, store := a.addAgent(always)
+			a.hosts[len(a.hosts)-1].reportMembership()
 			agents, stores = append(agents, agent), append(stores, store)
-			time.Sleep(rand.N(400 * time.Millisecond))
+			time.Sleep(rand.N(stagger))
 		}
 		time.Sleep(delay)
 		header := bundle.Header{Version: 1, Tag: identity.Tag{9}, Precedence: bundle.Flash, Lifetime: time.Hour, Kind: bundle.KindMessage}
@@ -85,23 +98,25 @@ func TestTheFirstFlashOnASlowRadio(t *testing.T) {
 	for name, c := range map[string]struct {
 		delay  time.Duration
 		always bool
+		queue  time.Duration
 	}{
 		"at power-on":       {},
+		"long queues":       {queue: 20 * time.Second},
 		"broadcast on":      {always: true},
 		"during the hellos": {delay: 15 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var took []time.Duration
-			for range 100 {
+			for range 200 {
 				a := keyedRadio(2400, 300*time.Millisecond, .1)
-				a.queueLimit = 2 * time.Second // less than a hello and a FLASH
+				a.queueLimit = max(c.queue, 2*time.Second) // by default less than a hello and a FLASH
 				took = append(took, a.firstFlash(t, c.delay, c.always).Round(time.Second))
 			}
 			slices.Sort(took)
 			timely, _ := slices.BinarySearch(took, 46*time.Second)
-			t.Logf("%d %% within 45 s; median %v, p95 %v, slowest %v", timely, took[50], took[94], took[99])
-			if timely < 86 { // about 97 are; chance takes that below 86 less than once in 50,000 runs
-				t.Errorf("%d of 100 starts deliver within 45 s, want at least 86", timely)
+			t.Logf("%d %% within 45 s; median %v, p95 %v, slowest %v", timely/2, took[100], took[189], took[199])
+			if timely < 172 { // 94 to 99 % are; chance takes that below 86 % less than once in 50,000 runs
+				t.Errorf("%d of 200 starts deliver within 45 s, want at least 172", timely)
 			}
 		})
 	}
