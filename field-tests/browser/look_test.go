@@ -235,7 +235,7 @@ const contrasts = `(() => {
 	const lum = (c) => 0.2126 * lin(c.r) + 0.7152 * lin(c.g) + 0.0722 * lin(c.b);
 	const over = (top, under) => ({ r: top.r * top.a + under.r * (1 - top.a), g: top.g * top.a + under.g * (1 - top.a), b: top.b * top.a + under.b * (1 - top.a), a: 1 });
 	const behind = (e) => {
-		if (e.matches('.mark-person > .mark-body + text')) return parse(getComputedStyle(e.previousElementSibling).fill); // initials on their disc
+		if (e.matches('.mark-body + .symbol-text')) return parse(getComputedStyle(e.previousElementSibling).fill); // initials on their disc
 		const layers = [];
 		for (let x = e; x; x = x.parentElement) {
 			layers.push(parse(getComputedStyle(x).backgroundColor));
