@@ -125,6 +125,12 @@ func (l *List) readHeadings(rows []table.Row) (head table.Row, body []table.Row,
 	for _, r := range rows[max(at, 0):] {
 		width = max(width, len(r.Cells))
 	}
+	for i, use := range all {
+		if use == role && at >= 0 && holdsDuties(body, i) {
+			all[i] = ""
+			l.note("column %s says neither member nor guest, and is ignored", table.Letter(i))
+		}
+	}
 	has := func(use string) bool { return slices.Contains(all, use) }
 	if i := slices.Index(all, name); i >= 0 && has(first) != has(last) { // "Vorname" and "Name", "Nombre" and "Apellido"
 		all[i] = map[bool]string{true: last, false: first}[has(first)]

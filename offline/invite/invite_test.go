@@ -67,7 +67,7 @@ func TestWrongListNamesItsCause(t *testing.T) {
 		"Name,Group\nbo,2-Jan":         "has the date",
 		"Name,Group\nbo,Bär\ncy,bar":   "would both be the group bar",
 		"Name\nHaas, Jr.":              "not clearly",
-		"Name,Role\nbo,king\n":         `line 2: the role "king"`,
+		"Name,Role\nbo,king\ncy,guest": `line 2: the role "king"`,
 		"Name,Group\n,alpha\nbo,&\n":   "line 2: the name is missing\nline 3: \"&\" cannot name a group",
 		"Hero,Group\nbo,alpha\n":       "none says Name",
 		"Callsign\n\"Haas, Anna\"\n":   "line 2: no comma",

@@ -52,7 +52,7 @@ func Read(raw []byte, check func(name string) error) ([]Person, error) {
 // headings; without headings they are name, groups and role. check validates each name. The
 // error names every invalid line, up to ten.
 func Parse(raw []byte, check func(name string) error) (List, error) {
-	t, err := table.Read(raw, countHeadings)
+	t, err := table.ReadShown(raw, countHeadings)
 	if err != nil {
 		return List{}, err
 	}
@@ -118,7 +118,7 @@ func (l *List) skip(r table.Row, kind string) {
 	l.note("line %d (%.40s) is skipped as %s", r.Line, strings.TrimSpace(strings.Join(r.Cells, " ")), kind)
 }
 
-// dropNonPeople removes repeated headings, totals and comments from rows.
+// dropNonPeople removes repeated headings, totals, comments, subheadings and vacant posts from rows.
 //
 // A row is a total if its text or its first cell is a word such as "Total". The last row is a
 // total too if it holds only a formula or the number of people above it. That second rule
@@ -126,6 +126,7 @@ func (l *List) skip(r table.Row, kind string) {
 // may be a callsign.
 func (l *List) dropNonPeople(head table.Row, rows []table.Row) (people []table.Row) {
 	allHaveLetters := true // every person so far has letters in their row
+	isSubheading := l.subheadingTest(rows)
 	for i, r := range rows {
 		text := word(strings.ReplaceAll(strings.Join(r.Cells, " "), "#FORMULA", ""))
 		switch {
@@ -136,6 +137,10 @@ func (l *List) dropNonPeople(head table.Row, rows []table.Row) (people []table.R
 			l.skip(r, "a total")
 		case strings.HasPrefix(r.Cells[0], "# "):
 			l.skip(r, "a comment")
+		case isSubheading(r):
+			l.skip(r, "a subheading")
+		case l.isVacant(r):
+			l.skip(r, "a row without a person")
 		default:
 			people = append(people, r)
 			allHaveLetters = allHaveLetters && text != ""
@@ -155,8 +160,13 @@ func (l *List) person(r table.Row) (p Person, err error) {
 	names := map[string]string{}
 	roleGiven := false // a column has said whether this is a guest
 	for i, cell := range r.Cells {
+		noValue, _ := placeholder(cell)
 		switch c := l.Columns[i]; {
 		case c.Use == ignored || cell == "":
+		case noValue && c.Use != role && c.Use != guest:
+			if cell != "-" || c.Use != group {
+				l.note("line %d: %.40q in column %s is read as empty", r.Line, cell, c.Letter)
+			}
 		case converted.MatchString(cell):
 			return p, fmt.Errorf("column %s has the date or formula error %.40q; format the column as text and type it again", c.Letter, cell)
 		case c.Use == group:
@@ -212,9 +222,6 @@ func isGuest(c Column, cell string) (bool, error) {
 // addGroups adds the security groups that cell lists to p, except the default group. It fails
 // if two different spellings would give the same group name.
 func (l *List) addGroups(p *Person, c Column, cell string) error {
-	if slices.Contains([]string{"-", "–", "—", "n/a"}, strings.ToLower(cell)) {
-		return nil
-	}
 	for text := range strings.FieldsFuncSeq(cell, func(r rune) bool { return strings.ContainsRune(table.Separators+"/、，،", r) }) {
 		text = strings.TrimSpace(text)
 		if text == "" {

@@ -66,12 +66,22 @@ func IsWorkbook(head []byte) bool {
 // Read reads a file. headings counts the cells of a row that the caller knows as
 // headings; the best such row decides the separator of a text file.
 func Read(raw []byte, headings func([]string) int) (*Table, error) {
+	return read(raw, headings, false)
+}
+
+// ReadShown is like Read, but also applies a workbook's number formats, as in 007 or 1.10. It is
+// for tables whose numbers are labels and not quantities.
+func ReadShown(raw []byte, headings func([]string) int) (*Table, error) {
+	return read(raw, headings, true)
+}
+
+func read(raw []byte, headings func([]string) int, formatted bool) (*Table, error) {
 	if len(raw) > MaxBytes {
 		return nil, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
 	}
 	defer memory.Job(memory.MaxJob)()
 	if IsWorkbook(raw) {
-		return readWorkbook(raw)
+		return readWorkbook(raw, formatted)
 	}
 	t := new(Table)
 	text, err := t.decode(raw)

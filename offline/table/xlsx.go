@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"path"
 	"regexp"
 	"strconv"
@@ -20,6 +21,7 @@ import (
 const (
 	maxUnpacked = 16 << 20 // bytes of all parts that are read, and of the shared strings in cells
 	maxColumns  = 1024
+	maxStyles   = 1 << 16 // more than Excel allows
 )
 
 var errWorkbook = errors.New("it is no xlsx workbook, or is damaged or has a password; save it as CSV or xlsx, without a password")
@@ -27,11 +29,18 @@ var errWorkbook = errors.New("it is no xlsx workbook, or is damaged or has a pas
 var errUnpacked = fmt.Errorf("it unpacks to more than %d MiB; copy the list into a new workbook", maxUnpacked>>20)
 
 type workbook struct {
-	files   *zip.Reader
-	left    int64
-	strings []string
-	dates   []bool // by style
-	epoch   float64
+	files     *zip.Reader
+	left      int64
+	strings   []string
+	styles    []style
+	epoch     float64
+	formatted bool // see ReadShown
+}
+
+// A style says how a cell shows a number.
+type style struct {
+	date bool   // as a date or time
+	code string // the format code, if it is to be applied
 }
 
 // richText leaves out phonetic guides, which are elements of their own.
@@ -120,12 +129,12 @@ func attributes(do func(map[string]string)) handler {
 func isSet(flag string) bool { return flag == "1" || flag == "true" }
 
 // readWorkbook reads the first visible sheet that is not empty.
-func readWorkbook(raw []byte) (*Table, error) {
+func readWorkbook(raw []byte, formatted bool) (*Table, error) {
 	files, err := zip.NewReader(bytes.NewReader(raw), int64(len(raw)))
 	if err != nil {
 		return nil, errWorkbook
 	}
-	w := workbook{files: files, left: maxUnpacked}
+	w := workbook{files: files, left: maxUnpacked, formatted: formatted}
 	type sheet struct{ name, id string }
 	var sheets []sheet
 	parts := map[string]string{}
@@ -169,17 +178,23 @@ func readWorkbook(raw []byte) (*Table, error) {
 
 var formatLiterals = regexp.MustCompile(`"[^"]*"|\[[^\]]*\]|\\.|(?i:general|standard)`)
 
-// readStyles finds the styles that show a number as a date or time.
+// readStyles reads the number format of each style.
 func (w *workbook) readStyles() error {
-	custom, ofCells := map[string]bool{}, false
+	custom, ofCells := map[string]style{}, false
 	return w.walk("xl/styles.xml", map[string]handler{
 		"numFmt": attributes(func(a map[string]string) {
-			custom[a["numFmtId"]] = strings.ContainsAny(formatLiterals.ReplaceAllString(a["formatCode"], ""), "ymdhYMDH")
+			custom[a["numFmtId"]] = style{strings.ContainsAny(formatLiterals.ReplaceAllString(a["formatCode"], ""), "ymdhYMDH"), a["formatCode"]}
 		}),
 		"cellXfs": attributes(func(map[string]string) { ofCells = true }),
 		"xf": attributes(func(a map[string]string) {
-			if n, _ := strconv.Atoi(a["numFmtId"]); ofCells {
-				w.dates = append(w.dates, n >= 14 && n <= 22 || n >= 45 && n <= 47 || custom[a["numFmtId"]])
+			if n, _ := strconv.Atoi(a["numFmtId"]); ofCells && len(w.styles) < maxStyles {
+				s := custom[a["numFmtId"]]
+				s.date = s.date || n >= 14 && n <= 22 || n >= 45 && n <= 47
+				s.code = cmp.Or(s.code, builtInFormats[n])
+				if !w.formatted || s.date {
+					s.code = ""
+				}
+				w.styles = append(w.styles, s)
 			}
 		}),
 	})
@@ -287,13 +302,29 @@ func (w *workbook) text(c cell) (string, error) {
 		}
 		return w.strings[i], nil
 	}
-	days, err := strconv.ParseFloat(c.Value, 64)
-	if err != nil || cmp.Or(c.Type, "n") != "n" || c.Style >= uint(len(w.dates)) || !w.dates[c.Style] || !(days >= 0 && days < lastSerial) {
+	v, err := strconv.ParseFloat(c.Value, 64)
+	if err != nil || cmp.Or(c.Type, "n") != "n" || !(math.Abs(v) < 1e15) {
 		return c.Value, nil
 	}
+	var s style
+	if c.Style < uint(len(w.styles)) {
+		s = w.styles[c.Style]
+	}
+	if s.date && v >= 0 && v < lastSerial {
+		return w.date(v), nil
+	}
+	text := showNumber(v, s.code)
+	w.left -= int64(max(0, len(text)-len(c.Value)))
+	if w.left < 0 {
+		return "", errUnpacked
+	}
+	return text, nil
+}
+
+func (w *workbook) date(days float64) string {
 	if days < 366 { // a time of day or a duration
 		s := int(days*86400 + 0.5)
-		return fmt.Sprintf("%02d:%02d:%02d", s/3600, s/60%60, s%60), nil
+		return fmt.Sprintf("%02d:%02d:%02d", s/3600, s/60%60, s%60)
 	}
-	return serial(days + w.epoch).Format(time.DateTime), nil
+	return serial(days + w.epoch).Format(time.DateTime)
 }
