@@ -38,6 +38,16 @@ func (v *verifier) checkAttachment(r *Record) error {
 	return err
 }
 
+// CopyDeleted reports whether the attachment of record r was archived, and is no longer there.
+func (o Options) CopyDeleted(r *Record) bool {
+	if r.File == nil || r.File.LocalFilename == "" || r.X().SHA256 == "" {
+		return false
+	}
+	o.defaults()
+	_, err := o.findAttachment(r.File.LocalFilename)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 // OpenCopy opens the archived attachment of record r. A record can name any path, so the file
 // is opened only if it has the record's hash. The error is fs.ErrNotExist if the file is
 // missing or its hash differs.

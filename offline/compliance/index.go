@@ -82,8 +82,8 @@ func (o *Options) eachIndexed(visit func(journal *os.File, index string) error) 
 }
 
 // eachRecordFrom calls visit for each record of f, starting at offset. It skips lines that are
-// too long, malformed or incomplete.
-func eachRecordFrom(f *os.File, offset int64, visit func(offset int64, line []byte, r *Record) error) error {
+// too long, malformed or incomplete. Each complete line goes to chain first.
+func eachRecordFrom(f *os.File, offset int64, chain *chainCheck, visit func(offset int64, line []byte, r *Record) error) error {
 	in := bufio.NewReaderSize(io.NewSectionReader(f, offset, 1<<62), MaxRecord+1)
 	for long := false; ; {
 		line, err := in.ReadSlice('\n')
@@ -96,8 +96,11 @@ func eachRecordFrom(f *os.File, offset int64, visit func(offset int64, line []by
 			return err
 		case long:
 			long = false
+			chain.check(f.Name(), nil, nil)
 		default:
-			if r, err := Parse(line[:len(line)-1]); err == nil {
+			r := parseOrNil(line[:len(line)-1])
+			chain.check(f.Name(), line[:len(line)-1], r)
+			if r != nil {
 				if err := visit(offset, line[:len(line)-1], r); err != nil {
 					return err
 				}
@@ -152,6 +155,7 @@ func (o Options) Index() error {
 }
 
 // extendIndex appends the records of journal that are not yet indexed to the index file at path.
+// It stops at damage, so that every search meets it: a changed record may no longer match.
 func extendIndex(journal *os.File, path string) (err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -170,7 +174,15 @@ func extendIndex(journal *os.File, path string) (err error) {
 	}
 	w := bufio.NewWriterSize(io.NewOffsetWriter(index, indexHeaderSize+c.Size), 256<<10)
 	var raw, last []byte
-	err = eachRecordFrom(journal, c.Covered, func(at int64, line []byte, r *Record) error {
+	damaged := false
+	chain := &chainCheck{report: func(Finding) { damaged = true }}
+	if err := chain.checkAt(journal, c.Last); err != nil {
+		return err
+	}
+	err = eachRecordFrom(journal, c.Covered, chain, func(at int64, line []byte, r *Record) error {
+		if damaged {
+			return nil
+		}
 		g := glimpseOf(r, at, len(line))
 		raw = g.append(raw[:0])
 		last = append(last[:0], line...)
@@ -187,27 +199,34 @@ func extendIndex(journal *os.File, path string) (err error) {
 }
 
 // Scan calls visit, in journal order, for every record whose Glimpse is accepted by filter. It
-// does not verify the records.
+// verifies no signatures; see Options.OnDamage.
 func (o Options) Scan(filter func(*Glimpse) bool, visit func(line []byte, r *Record) error) error {
 	o.defaults()
 	if o.isMissingBook() {
 		return nil
 	}
+	chain := &chainCheck{report: o.OnDamage}
 	err := o.eachIndexed(func(journal *os.File, path string) error {
-		covered, err := scanIndex(journal, path, filter, visit)
+		if err := chain.checkAt(journal, 0); err != nil { // it has the hash of the previous file's last record
+			return err
+		}
+		covered, err := scanIndex(journal, path, chain, filter, visit)
 		if errors.Is(err, ErrIndex) {
 			err = errors.Join(err, os.Remove(path))
 		}
 		if err != nil {
 			return err
 		}
-		return eachRecordFrom(journal, covered, func(at int64, line []byte, r *Record) error {
+		return eachRecordFrom(journal, covered, chain, func(at int64, line []byte, r *Record) error {
 			if g := glimpseOf(r, at, len(line)); filter(&g) {
 				return visit(line, r)
 			}
 			return nil
 		})
 	})
+	if err == nil {
+		err = chain.checkEnd(&o)
+	}
 	if err != nil {
 		return fmt.Errorf("compliance: read archive: %w", err)
 	}
@@ -216,7 +235,7 @@ func (o Options) Scan(filter func(*Glimpse) bool, visit func(line []byte, r *Rec
 
 // scanIndex does the work of Scan for the indexed part of one journal file, and returns the
 // length of that part in bytes.
-func scanIndex(journal *os.File, path string, filter func(*Glimpse) bool, visit func([]byte, *Record) error) (covered int64, err error) {
+func scanIndex(journal *os.File, path string, chain *chainCheck, filter func(*Glimpse) bool, visit func([]byte, *Record) error) (covered int64, err error) {
 	index, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return 0, nil // no index: the caller reads the journal file
@@ -245,6 +264,10 @@ func scanIndex(journal *os.File, path string, filter func(*Glimpse) bool, visit 
 			if err != nil {
 				return 0, ErrIndex
 			}
+			chain.check(journal.Name(), line, r)
+			if err := chain.checkAt(journal, g.offset+int64(g.length)+1); err != nil {
+				return 0, err
+			}
 			if err := visit(line, r); err != nil {
 				return 0, err
 			}
@@ -253,7 +276,7 @@ func scanIndex(journal *os.File, path string, filter func(*Glimpse) bool, visit 
 		case size < 0, got == 0 && (buf.Len() > 0 || sum.Sum32() != c.Sum):
 			return 0, ErrIndex
 		case got == 0:
-			return c.Covered, nil
+			return c.Covered, chain.checkAt(journal, c.Last)
 		}
 	}
 }

@@ -33,6 +33,7 @@ type Options struct {
 	LegacyQUID  bool   // write quid in place of guid in saved items
 	Now         func() time.Time
 	Trust       func(Signer) bool // selects the signers that Verify accepts; nil accepts all
+	OnDamage    func(Finding)     // if set, Scan and Each report each changed or malformed line that they meet, at least once
 
 	book Book // the part of the audit log that these options address; empty for the journal of messages
 }

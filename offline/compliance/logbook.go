@@ -39,7 +39,7 @@ const logbookDir = "logbook"
 func (o Options) Book(b Book) Options {
 	o.defaults()
 	dir := filepath.Join(o.Dir, logbookDir)
-	return Options{Dir: dir, Attachments: dir, Prefix: o.Prefix + "." + string(b), MaxBytes: o.MaxBytes, Now: o.Now, Trust: o.Trust, book: b}
+	return Options{Dir: dir, Attachments: dir, Prefix: o.Prefix + "." + string(b), MaxBytes: o.MaxBytes, Now: o.Now, Trust: o.Trust, OnDamage: o.OnDamage, book: b}
 }
 
 // Exists tells whether the folder has a journal.

@@ -73,16 +73,21 @@ func (r Report) Sound() bool {
 // Each reads the archive again and calls visit for every record that Verify did not reject.
 func (r Report) Each(o Options, visit func(line []byte, r *Record) error) error {
 	o.defaults()
+	chain := chainCheck{report: o.OnDamage}
 	_, err := o.eachLine(func(l journalLine) error {
-		if l.state != lineComplete || !l.whole || r.rejected[l.linePos] != "" {
+		if l.state != lineComplete || r.rejected[l.linePos] != "" {
 			return nil
 		}
-		rec, err := Parse(l.text)
-		if err != nil {
-			return nil // written after Verify ran, or it would have been rejected
+		rec := parseOrNil(l.text)
+		chain.check(l.file, l.text, rec)
+		if rec == nil || !l.whole {
+			return nil
 		}
 		return visit(l.text, rec)
 	})
+	if err == nil {
+		err = chain.checkEnd(&o)
+	}
 	if err != nil {
 		return fmt.Errorf("compliance: read archive: %w", err)
 	}
@@ -129,11 +134,15 @@ type verifier struct {
 
 // addFinding reports a finding at a line. record is 0 if the record's number is unknown.
 func (v *verifier) addFinding(code string, at linePos, record uint64, text string, args ...any) {
+	note := code == NoteTorn || code == NoteRemoved || code == NoteRepeated
 	if len(v.rep.Findings) >= maxFindings {
 		v.rep.More++
-		return
+		i := slices.IndexFunc(v.rep.Findings, func(f Finding) bool { return f.Note })
+		if note || i < 0 {
+			return
+		}
+		v.rep.Findings = slices.Delete(v.rep.Findings, i, i+1) // a fault takes a note's place, or Sound would miss it
 	}
-	note := code == NoteTorn || code == NoteRemoved || code == NoteRepeated
 	v.rep.Findings = append(v.rep.Findings, Finding{Code: code, File: at.file, Line: at.line, Record: record, Text: fmt.Sprintf(text, args...), Note: note})
 }
 

@@ -202,7 +202,7 @@ func Private(r *compliance.Record) bool {
 
 // Knows tells whether the archive has a person or a room of that name or id.
 func (c *Cast) Knows(who string) bool {
-	return len(c.roomsCalled(who)) > 0 || slices.ContainsFunc(c.people, func(p compliance.Person) bool { return matchesPerson(p, who) })
+	return len(c.roomsCalled(who)) > 0 || c.knowsPerson(who)
 }
 
 func matchesPerson(p compliance.Person, who string) bool {

@@ -21,7 +21,7 @@ type Lack struct {
 // Values of Lack.Code.
 const (
 	LackMessage  = "message"  // there is a read receipt for a message that never arrived
-	LackFile     = "file"     // a file's content never arrived
+	LackFile     = "file"     // a file's content never arrived, or was deleted
 	LackOriginal = "original" // an edit or reply refers to a missing message
 	LackPolicy   = "policy"   // versions were replaced before the archiver saw them
 	LackUnopened = "unopened" // messages arrived from a device without a valid key
@@ -85,6 +85,9 @@ func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err 
 		}
 		if r.X().File == "missing" {
 			l.add(LackFile, r, "record %d: the content of the file %q from %s never came", r.X().N, r.Said(), r.Sender)
+		}
+		if o.CopyDeleted(r) {
+			l.add(LackFile, r, "record %d: the file %q from %s was deleted from the archive", r.X().N, r.Said(), r.Sender)
 		}
 		if r.X().Original == "missing" && orphans[r.About()] == nil {
 			orphans[r.About()] = r

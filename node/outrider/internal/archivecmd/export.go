@@ -118,8 +118,13 @@ func exportArchive(ctx context.Context, a *cli.App, o archiveExport) error {
 	if err != nil {
 		return err
 	}
-	if err := exportTo(ctx, a, o, rep); err != nil {
+	x := &exporter{archiveExport: o, a: a, rep: rep, names: map[string]string{}}
+	if err := x.run(ctx); err != nil {
 		return err
+	}
+	if rep.Sound() && x.missing > 0 && o.writesDirectory() {
+		return &cli.Failure{Exit: cli.ExitFault, Code: "lacks", Message: "the export lacks " + cli.Plural(x.missing, "attachment", "attachments"),
+			Hint: "if attachments are kept in another directory, name it with --attachments"}
 	}
 	if rep.Sound() {
 		return nil
@@ -132,9 +137,9 @@ func exportArchive(ctx context.Context, a *cli.App, o archiveExport) error {
 	return &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the archive failed verification" + leftOut, Next: "outrider archive verify " + cli.OneWord(o.Dir)}
 }
 
-// exportTo writes the export and its companion files, none of which may exist yet. rep is the
-// archive's verification report.
-func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.Report) error {
+// run writes the export and its companion files, none of which may exist yet.
+func (x *exporter) run(ctx context.Context) error {
+	a, o, rep := x.a, x.archiveExport, x.rep
 	companions := []string{participantsFile(o.to)}
 	if !rep.Sound() {
 		companions = append(companions, findingsFile(o.to))
@@ -144,10 +149,12 @@ func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.R
 			return cli.ExistsFailure(path)
 		}
 	}
-	x := &exporter{archiveExport: o, rep: rep, names: map[string]string{}}
 	var err error
 	if x.cast, err = inquiry.ReadCast(o.Options, x.each); err != nil {
 		return archiveError(err)
+	}
+	if err := checkNames(x.cast, o.Options, o.Query); err != nil {
+		return err
 	}
 	if o.to != "" {
 		if err := x.fits(datadir.DiskBudget(a, filepath.Dir(filepath.Clean(o.to)))); err != nil {
@@ -181,10 +188,12 @@ func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.R
 // An exporter writes the export of a verified archive.
 type exporter struct {
 	archiveExport
-	rep   compliance.Report // the result of verification
-	cast  *inquiry.Cast     // the archive's users and conversations
-	names map[string]string // maps the hashes of call participants to users
-	count int               // records written
+	a       *cli.App
+	rep     compliance.Report // the result of verification
+	cast    *inquiry.Cast     // the archive's users and conversations
+	names   map[string]string // maps the hashes of call participants to users
+	count   int               // records written
+	missing int               // of those, the records whose attachment the archive lacks
 }
 
 // each calls visit for every record that passed verification or, with --all, for every record.
@@ -290,6 +299,9 @@ func (x *exporter) write(w export.Writer) error {
 			return nil
 		}
 		x.count++
+		if noteMissingFile(x.a, x.Options, r) {
+			x.missing++
+		}
 		maps.Copy(x.names, r.Participants())
 		return w.Add(line, r)
 	})

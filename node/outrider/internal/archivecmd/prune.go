@@ -282,17 +282,13 @@ func checkNamesKnown(ctx context.Context, c *cli.Client, o compliance.Options, n
 		return archiveError(err)
 	}
 	for _, name := range names {
-		known := cast.Knows(name)
-		for _, p := range people {
-			known = known || strings.EqualFold(p.ID, name) || p.Name != "" && typed.SameName(p.Name, name)
-		}
-		for _, q := range []inquiry.Query{{People: []string{name}}, {Conversations: []string{name}}} {
-			if !known && err == nil {
-				_, err = cast.Search(o, q, 1, func([]byte, *compliance.Record) error { known = true; return nil })
-			}
-		}
+		unknown, err := cast.Unknown(o, inquiry.Query{People: []string{name}, Conversations: []string{name}})
 		if err != nil {
 			return archiveError(err)
+		}
+		known := len(unknown) < 2 // as a user or as a conversation
+		for _, p := range people {
+			known = known || strings.EqualFold(p.ID, name) || p.Name != "" && typed.SameName(p.Name, name)
 		}
 		if !known {
 			return &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "no user or conversation in the archive is called " + cli.Shorten(name) + "; " + outcome, Next: "outrider user list"}

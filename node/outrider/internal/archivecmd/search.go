@@ -86,8 +86,8 @@ func checkIsArchive(o compliance.Options) error {
 }
 
 // beginQuery records an access in the audit log with the given description, updates the search
-// index, and returns the archive's users and conversations.
-func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, description string) (*inquiry.Cast, error) {
+// index, and returns the archive's users and conversations. It fails if q names unknown ones.
+func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, q inquiry.Query, description string) (*inquiry.Cast, error) {
 	if err := checkIsArchive(o); err != nil {
 		return nil, err
 	}
@@ -103,12 +103,12 @@ func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, descripti
 	if err != nil {
 		return nil, archiveError(err)
 	}
-	return cast, nil
+	return cast, checkNames(cast, o, q)
 }
 
 // inquiryCmd completes c as a command whose first argument is an archive directory. The command
-// passes the remaining arguments to the callback.
-func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
+// passes the remaining arguments to the callback, and fails if that meets a damaged record.
+func inquiryCmd(a *cli.App, c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
 	var o compliance.Options
 	if c.Args == nil {
 		c.Args = cobra.ExactArgs(1)
@@ -116,7 +116,10 @@ func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Opt
 	c.Annotations = cli.Exits(cli.ExitMissing, cli.ExitConflict, cli.ExitSetup, cli.ExitFault)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Dir = args[0]
-		return run(cmd.Context(), o, args[1:])
+		var damage damageList
+		o.OnDamage = damage.add
+		err := run(cmd.Context(), o, args[1:])
+		return cmp.Or(damage.report(a, o), err)
 	}
 	archiveFlags(c, &o)
 	return c
@@ -125,7 +128,7 @@ func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Opt
 func archiveSearchCmd(a *cli.App) *cobra.Command {
 	var q queryFlags
 	var limit uint16
-	c := inquiryCmd(&cobra.Command{
+	c := inquiryCmd(a, &cobra.Command{
 		Use:   "search DIR",
 		Short: "Find records by user, word, time and conversation",
 		Long: `Search lists matching records in archive order. The filters are repeatable: a
@@ -179,12 +182,13 @@ func (l *recordList) end() error {
 }
 
 func archiveSearch(ctx context.Context, a *cli.App, o compliance.Options, q queryFlags, limit int) error {
-	cast, err := beginQuery(ctx, a, o, "searched for "+q.String())
+	cast, err := beginQuery(ctx, a, o, q.Query, "searched for "+q.String())
 	if err != nil {
 		return err
 	}
 	list := recordList{a: a, head: []string{"RECORD", "TIME (UTC)", "IN", "FROM", "TYPE", "TEXT"}}
 	more, err := cast.Search(o, q.Query, limit, func(line []byte, r *compliance.Record) error {
+		noteMissingFile(a, o, r)
 		return list.add(line, fmt.Sprint(r.X().N), utc(inquiry.Time(r)), cli.Shorten(cast.Where(r)), r.Sender, export.Kind(r), cli.Shorten(export.Body(r)))
 	})
 	if err != nil {
@@ -197,7 +201,7 @@ func archiveSearch(ctx context.Context, a *cli.App, o compliance.Options, q quer
 }
 
 func archiveShowCmd(a *cli.App) *cobra.Command {
-	return inquiryCmd(&cobra.Command{
+	return inquiryCmd(a, &cobra.Command{
 		Use:   "show DIR RECORD",
 		Short: "Show a record with its recipients and history",
 		Long: `Show prints one record, given its number or message_id: who could see it at the
@@ -209,7 +213,7 @@ sender.`,
 		Example: "  outrider archive show /srv/archive 812",
 		Args:    cobra.ExactArgs(2),
 	}, func(ctx context.Context, o compliance.Options, args []string) error {
-		cast, err := beginQuery(ctx, a, o, "looked at record "+args[0])
+		cast, err := beginQuery(ctx, a, o, inquiry.Query{}, "looked at record "+args[0])
 		if err != nil {
 			return err
 		}
@@ -219,7 +223,9 @@ sender.`,
 			return &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "the archive has no record " + cli.Shorten(args[0]), Next: "outrider archive search " + cli.OneWord(o.Dir)}
 		case err != nil:
 			return archiveError(err)
-		case a.JSON:
+		}
+		noteMissingFile(a, o, s.Record)
+		if a.JSON {
 			return a.Emit(s)
 		}
 		showStory(a, s)
@@ -253,7 +259,7 @@ func showStory(a *cli.App, s inquiry.Story) {
 
 func archiveLogCmd(a *cli.App) *cobra.Command {
 	var q queryFlags
-	c := inquiryCmd(&cobra.Command{
+	c := inquiryCmd(a, &cobra.Command{
 		Use:   "log DIR [network|reads|acts]",
 		Short: "Show the archive's audit log",
 		Long: `Log lists one part of the archive's audit log; by default, network and acts:
@@ -287,7 +293,7 @@ It takes the filters of "search". With --json the records are printed unchanged.
 // showAuditLog lists the matching records of the given books. A book is one of the three parts
 // of the audit log, which is also called the logbook.
 func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q queryFlags, books []compliance.Book) error {
-	cast, err := beginQuery(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
+	cast, err := beginQuery(ctx, a, o, q.Query, fmt.Sprintf("looked in the logbook %v for %v", books, q))
 	if err != nil {
 		return err
 	}
@@ -312,7 +318,7 @@ func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q query
 
 // archiveLacksCmd returns "archive gaps".
 func archiveLacksCmd(a *cli.App) *cobra.Command {
-	return inquiryCmd(&cobra.Command{
+	return inquiryCmd(a, &cobra.Command{
 		Use:     "gaps DIR",
 		Aliases: []string{"lacks"},
 		Short:   "List what is known to be missing from an archive",
@@ -327,7 +333,7 @@ It also notes when archiving began, when the archiver moved or stopped, and
 missing sequence numbers. To detect changed or deleted records, use "verify".`,
 		Example: "  outrider archive gaps /srv/archive",
 	}, func(ctx context.Context, o compliance.Options, _ []string) error {
-		cast, err := beginQuery(ctx, a, o, "asked what the archive lacks")
+		cast, err := beginQuery(ctx, a, o, inquiry.Query{}, "asked what the archive lacks")
 		if err != nil {
 			return err
 		}
