@@ -119,7 +119,7 @@ func (n *member) routes() httpd.Table {
 		reach.Routes(n.reach.Ping),
 		rules.PetitionRoutes(n.policies()),
 		rules.Routes(n.policies()),
-		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now), n.admin, n.guard.Confirm),
+		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now, n.log), n.admin, n.guard.Confirm),
 		tak.Routes(n.bridge),
 		textbridge.Routes(n.texts),
 		timekeeper.Routes(n.time.Confirm),

@@ -1,7 +1,7 @@
 // Package sso has an OpenID Connect provider confirm who a person is. Start with [New], which
 // returns the [Client].
 //
-// It uses the device authorization grant (RFC 8628) as a public client: nodes have no stable
+// It uses the device authorization grant (RFC 8628) with PKCE, as a public client: nodes have no stable
 // address to redirect to, and a client secret would be on every one of them. No token is kept.
 package sso
 
@@ -12,6 +12,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -52,10 +53,11 @@ func refusal(status int, code, message, hint string) error {
 	return &wire.Error{Status: status, Code: code, Message: message, Hint: hint}
 }
 
-// unreachable names the step only: the provider's answer is not for anonymous callers.
-func unreachable(step string) error {
+// unreachable logs the cause, and names only the step: the provider's answer is not for anonymous callers.
+func (c *Client) unreachable(step string, cause error) error {
+	c.logFailure(step, cause)
 	return refusal(http.StatusBadGateway, "sso_unreachable", "the identity provider cannot be used from this node: "+step+" failed",
-		"within the grace period your password is enough; an admin can check --sso-provider and that this machine trusts its certificate")
+		"within the grace period your password is enough; an admin finds the reason in this node's log")
 }
 
 // userID derives the id from the provider's subject, so that all nodes agree on it without a
@@ -82,6 +84,8 @@ type Client struct {
 	setting func() string // policy.Switches.SSOProvider
 	now     func() time.Time
 	calls   *rate.Limiter // anybody can make the node call the provider
+	log     *slog.Logger
+	entries *rate.Limiter // of the log
 
 	mu    sync.Mutex
 	flows []*flow // oldest first
@@ -94,14 +98,15 @@ type flow struct {
 	provider        *oidc.Provider
 	config          oauth2.Config
 	deviceCode      string
+	verifier        string // PKCE (RFC 7636)
 
 	mu     sync.Mutex // a device code can be exchanged once
 	person Person
 }
 
 // New returns a client that makes no connection until somebody begins a sign-on.
-func New(network identity.NetworkID, setting func() string, now func() time.Time) *Client {
-	return &Client{network: network, setting: setting, now: now, calls: rate.NewLimiter(2, 30)}
+func New(network identity.NetworkID, setting func() string, now func() time.Time, log *slog.Logger) *Client {
+	return &Client{network: network, setting: setting, now: now, calls: rate.NewLimiter(2, 30), log: log, entries: rate.NewLimiter(rate.Every(time.Minute), 10)}
 }
 
 // transport refuses plain HTTP, also after a redirect, and bounds responses.
@@ -124,7 +129,7 @@ func withClient(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // Begin asks the provider for the code that the person at source confirms there.
 func (c *Client) Begin(ctx context.Context, source string) (out wire.SignOn, err error) {
-	f := &flow{source: source, setting: c.setting(), began: time.Now()}
+	f := &flow{source: source, setting: c.setting(), began: time.Now(), verifier: oauth2.GenerateVerifier()}
 	issuer, clientID, on := strings.Cut(f.setting, " ")
 	if !on {
 		return out, errOff
@@ -135,18 +140,18 @@ func (c *Client) Begin(ctx context.Context, source string) (out wire.SignOn, err
 	ctx, cancel := withClient(ctx)
 	defer cancel()
 	if f.provider, err = oidc.NewProvider(ctx, issuer); err != nil {
-		return out, unreachable("discovery")
+		return out, c.unreachable("discovery", err)
 	}
 	f.config = oauth2.Config{ClientID: clientID, Endpoint: f.provider.Endpoint(), Scopes: []string{oidc.ScopeOpenID, "profile"}}
 	f.config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	// DeviceAuth leaves the body open, so a client with a Timeout would leave a goroutine behind.
-	auth, err := f.config.DeviceAuth(oidc.ClientContext(ctx, &http.Client{Transport: transport{}}))
+	auth, err := f.config.DeviceAuth(oidc.ClientContext(ctx, &http.Client{Transport: transport{}}), oauth2.S256ChallengeOption(f.verifier))
 	if err != nil {
-		return out, unreachable("device authorization")
+		return out, c.unreachable("device authorization", err)
 	}
 	page, err := url.Parse(cmp.Or(auth.VerificationURIComplete, auth.VerificationURI))
 	if err != nil || !policy.SecureURL(page) {
-		return out, unreachable("the check of its sign-in address")
+		return out, c.unreachable("the check of its sign-in address", errors.New("the address does not use TLS"))
 	}
 	out = wire.SignOn{ID: rand.Text(), URL: page.String(), Code: auth.UserCode}
 	f.key, f.deviceCode = sha256.Sum256([]byte(out.ID)), auth.DeviceCode
@@ -217,26 +222,28 @@ func (c *Client) exchange(ctx context.Context, f *flow) (Person, error) {
 	ctx, cancel := withClient(ctx)
 	defer cancel()
 	// DeviceAccessToken would keep polling over what may be a thin link.
-	token, err := f.config.Exchange(ctx, "",
+	token, err := f.config.Exchange(ctx, "", oauth2.VerifierOption(f.verifier),
 		oauth2.SetAuthURLParam("grant_type", "urn:ietf:params:oauth:grant-type:device_code"), oauth2.SetAuthURLParam("device_code", f.deviceCode))
 	switch answer, answered := errors.AsType[*oauth2.RetrieveError](err); {
 	case answered && (answer.ErrorCode == "authorization_pending" || answer.ErrorCode == "slow_down"):
 		return Person{}, errPending
 	case answered && answer.ErrorCode != "":
+		c.logFailure("the token request", err)
 		return Person{}, errRefused
 	case err != nil:
-		return Person{}, unreachable("the token request")
+		return Person{}, c.unreachable("the token request", err)
 	}
 	raw, _ := token.Extra("id_token").(string)
 	verified, err := f.provider.VerifierContext(ctx, &oidc.Config{ClientID: f.config.ClientID, Now: c.now}).Verify(ctx, raw)
 	if err != nil || verified.Subject == "" {
+		c.logFailure("the check of the ID token", cmp.Or(err, errors.New("it has no subject")))
 		return Person{}, errToken
 	}
 	name := nameIn(verified.Claims)
 	if name == "" {
 		info, err := f.provider.UserInfo(ctx, oauth2.StaticTokenSource(token))
 		if err != nil || info.Subject != verified.Subject {
-			return Person{}, unreachable("the request for the user's name")
+			return Person{}, c.unreachable("the request for the user's name", errors.New("the userinfo endpoint failed, or named another subject"))
 		}
 		name = nameIn(info.Claims)
 	}
