@@ -53,9 +53,13 @@ func (d Device) fromFolder(ctx context.Context, folder *os.Root) (r Result, err 
 	id, _ := home.NameOf(d.path("blank"))
 	claim := fmt.Sprintf(".%.8s", id)
 	found, p, err := d.choose(folder, claim)
+	if errors.Is(err, ErrNoPlan) {
+		_ = writeReport(folder, noPlanReport, noPlanText) // the drive may be read-only
+	}
 	if err != nil {
 		return r, err
 	}
+	_ = folder.Remove(noPlanReport) // usually there is none
 	// Claimed first, so that no second node uses the same invitation after a power cut.
 	name := strings.TrimSuffix(found, claim)
 	if err := errors.Join(folder.Rename(found, name+claim), syncFolder(folder)); err != nil {
@@ -92,6 +96,7 @@ func (r Result) outcome() string {
 }
 
 // choose prefers a file that this device has claimed, then one with its code, then the first without a code.
+// A .txt file counts only if it is a valid setup file, and after the others without a code.
 func (d Device) choose(folder *os.Root, claim string) (name string, p plan, err error) {
 	dir, err := folder.Open(".")
 	if err != nil {
@@ -101,17 +106,23 @@ func (d Device) choose(folder *os.Root, claim string) (name string, p plan, err 
 	names, _ := dir.Readdirnames(3 * maxPlans) // with their reports and backups
 	best := 0
 	for _, n := range names {
-		if strings.HasPrefix(n, ".") || !strings.HasSuffix(strings.TrimSuffix(n, claim), ".toml") { // macOS adds ._NAME
+		unclaimed := strings.TrimSuffix(n, claim)
+		_, named := planName(unclaimed)
+		if strings.HasPrefix(n, ".") || strings.HasPrefix(n, "~$") || !named && !mayBePlan(unclaimed) { // macOS adds ._NAME, and Word ~$NAME
 			continue
 		}
 		candidate, err := readPlan(folder, n)
 		rank := 0
 		switch {
+		case !named && (err != nil || candidate.Action == ""):
+			continue
 		case err != nil: // it may be meant for this device, so no other file is taken in its place
-			return "", p, errors.Join(err, report(folder, n, "Failed: "+api.Sentence(err)))
+			return "", p, errors.Join(err, report(folder, unclaimed, "Failed: "+api.Sentence(err)))
 		case strings.HasSuffix(n, claim):
-			rank = 3
+			rank = 4
 		case d.hasCode(candidate.Code):
+			rank = 3
+		case candidate.Code == "" && named:
 			rank = 2
 		case candidate.Code == "":
 			rank = 1
@@ -144,8 +155,8 @@ func readPlan(folder *os.Root, name string) (plan, error) {
 // parsePlan's errors never quote the file.
 func parsePlan(raw []byte) (p plan, err error) {
 	text, err := typed.Text(raw)
-	if err != nil || len(raw) > maxPlanBytes {
-		return p, errors.New("setup: a setup file is text of at most 256 KiB")
+	if err != nil || len(raw) > maxPlanBytes || strings.HasPrefix(text, `{\rtf`) {
+		return p, errors.New("setup: a setup file is plain text of at most 256 KiB")
 	}
 	err = toml.NewDecoder(strings.NewReader(text)).DisallowUnknownFields().Decode(&p)
 	if err == nil {
@@ -171,7 +182,11 @@ func openRegular(folder *os.Root, name string, mode int) (*os.File, error) {
 }
 
 func report(folder *os.Root, name, text string) error {
-	f, err := openRegular(folder, strings.TrimSuffix(name, ".toml")+".txt", os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+	return writeReport(folder, reportName(name), text)
+}
+
+func writeReport(folder *os.Root, name, text string) error {
+	f, err := openRegular(folder, name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}
