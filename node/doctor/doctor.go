@@ -108,7 +108,9 @@ type Running struct {
 	TAKFeeds  []Feed
 	// ClockHidden is set if the node is not permitted to read the kernel's clock status.
 	ClockHidden bool
-	Radio       Radio
+	// ClockConfirmed is set if the operator, an admin's signed time or GPS agrees with the clock.
+	ClockConfirmed bool
+	Radio          Radio
 	// Disputed is a date that an admin has signed and that is ahead of the node's clock, or
 	// zero if there is none. DisputedBy names that admin.
 	Disputed   time.Time
@@ -215,7 +217,7 @@ func checkClock(_ context.Context, e Env) []Finding {
 		return []Finding{found("clock-disputed", "now", now.Format(form), "date", e.Running.Disputed.Local().Format(form), "admin", e.Running.DisputedBy)}
 	case e.Running.ClockHidden:
 		return []Finding{found("clock-hidden")}
-	case !e.Synced():
+	case !e.Synced() && !e.Running.ClockConfirmed:
 		return []Finding{found("clock-unsynchronised")}
 	}
 	return nil

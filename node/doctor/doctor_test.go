@@ -139,6 +139,10 @@ func TestClock(t *testing.T) {
 	}
 	// What a confined node cannot ask, the command beside it may well know.
 	e := quiet(t)
+	e.Synced, e.Running.ClockConfirmed = func() bool { return false }, true
+	if got := ids(checkClock(t.Context(), e)); len(got) > 0 {
+		t.Errorf("findings for a confirmed clock without NTP = %v, want none", got)
+	}
 	e.Running.ClockHidden = true
 	if got := ids(checkClock(t.Context(), e)); !slices.Equal(got, []string{"clock-hidden"}) {
 		t.Errorf("a node that may not ask: %v", got)

@@ -46,7 +46,7 @@ var Kinds = []Kind{
 		"If this clock is wrong, set it. If it is right, run `outrider clock confirm` with today's date, and have that admin's clock checked (`outrider admin list`)."},
 	{"clock-hidden", Warning, "The running node is not permitted to read the kernel's clock status: NTP and GPS are ignored.",
 		"Allow it in the unit, behind all other lines of that name: `SystemCallFilter=adjtimex clock_adjtime clock_adjtime64`. The package's unit does. A container needs a seccomp profile that allows `adjtimex`."},
-	{"clock-unsynchronised", Warning, "The clock is not synchronised and will drift.", "Run chrony, systemd-timesyncd or gpsd. Without any of them look at the clock now and then."},
+	{"clock-unsynchronised", Warning, "The clock is not synchronised and will drift.", "Run chrony, systemd-timesyncd or gpsd. Without any of them, check the clock and run `outrider clock confirm` with today's date while the node is up."},
 	{"disk-full", Fault, "The disk of {dir} is full: {free} free. Users can read, but new messages are refused.", "Free {missing} on it (`du -xsh /*`), or move the data directory to a larger disk."},
 	{"disk-inodes", Fault, "The disk of {dir} is out of inodes, though it has {free} free.", "Delete small files on it, or recreate the file system with more inodes (`mkfs.ext4 -N`)."},
 	{"disk-below-floor", Fault, "The disk of {dir} has {free} free, less than the reserve of {floor}: new messages are refused.", "Free {missing} on it, or lower store.free_floor_mb."},

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
@@ -22,6 +24,27 @@ const passwordMax = 1024
 
 func PasswordFlag(c *cobra.Command, dst *string, name, what string) {
 	c.Flags().StringVar(dst, name, "", "read "+what+" from the first line of this file; - is standard input")
+	_ = c.Flags().SetAnnotation(name, passwordAnnotation, []string{what}) // fails only for an unknown flag
+}
+
+const passwordAnnotation = "password"
+
+// SuggestPasswordFlags names the password flags that a command was not given, if it failed for lack
+// of a terminal.
+func SuggestPasswordFlags(cmd *cobra.Command, err error) {
+	failure, ok := errors.AsType[*Failure](err)
+	if !ok || failure.Code != "no_terminal" {
+		return
+	}
+	var flags []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if what := f.Annotations[passwordAnnotation]; what != nil && !f.Changed {
+			flags = append(flags, "--"+f.Name+" for "+what[0])
+		}
+	})
+	if flags != nil {
+		failure.Hint = "use " + strings.Join(flags, ", and ") + "; - reads standard input"
+	}
 }
 
 // Password reads a password that was chosen before, from a file or on the

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"outrider/mesh/identity/kdf"
 )
 
@@ -40,5 +42,19 @@ func TestNewPasswordsAreClean(t *testing.T) {
 	_, err := (&App{}).NewPassword(t.Context(), "testdata/saved/cp1252.pw", "New password")
 	if err == nil || !strings.Contains(err.Error(), "byte 0xe4") || !strings.Contains(err.Error(), "UTF-8") || strings.Contains(err.Error(), "bravo") {
 		t.Errorf("an old code page: %v", err)
+	}
+}
+
+func TestWithoutATerminalTheMissingFlagIsNamed(t *testing.T) {
+	c := new(cobra.Command)
+	PasswordFlag(c, new(string), "admin-password-file", "the admin password")
+	PasswordFlag(c, new(string), "password-file", "the new password")
+	if err := c.ParseFlags([]string{"--password-file", "x"}); err != nil {
+		t.Fatal(err)
+	}
+	failure := &Failure{Code: "no_terminal"}
+	SuggestPasswordFlags(c, failure)
+	if want := "use --admin-password-file for the admin password; - reads standard input"; failure.Hint != want {
+		t.Errorf("hint = %q, want %q", failure.Hint, want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
 )
 
 // CoreCmd returns "outrider core" with all its subcommands.
@@ -54,6 +55,10 @@ gateways that serve this node, with their last sync and what waits there.`,
 // showCore prints the state of the node's connection to the core, and its gateways.
 func showCore(a *cli.App, s wire.Core) {
 	defer showGateways(a, s.Gateways.List())
+	if saved, _, err := datadir.LoadSettings(a, ""); !s.Configured && err == nil && len(saved.Core.Servers) > 0 {
+		a.Printf("core     configured; restart the node to use it\n")
+		return
+	}
 	if !s.Configured && len(s.Gateways.List()) > 0 {
 		a.Printf("core     through a gateway\n")
 		return

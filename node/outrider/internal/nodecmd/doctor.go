@@ -174,6 +174,7 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	r.TAKRefused = h.TAKRefused
 	r.Disk = h.Store.Failing
 	r.TAKOldTLS, r.ClockHidden = h.TAKOldTLS, h.Clock.Hidden
+	r.ClockConfirmed = h.Clock.Source == "network"
 	r.Disputed, r.DisputedBy = h.Clock.Disputed, h.Clock.DisputedBy
 	r.Radio = radioOf(ctx, a, h)
 	for _, f := range h.TAKFeeds {

@@ -54,6 +54,7 @@ func execute(ctx context.Context, a *cli.App, root *cobra.Command, args []string
 	}
 	cmd, err := root.ExecuteContextC(caller.With(ctx))
 	cli.SuggestNames(ctx, a, cmd, err)
+	cli.SuggestPasswordFlags(cmd, err)
 	if dir, none := a.Dir(); opened && err != nil && none == nil {
 		e := caller.Act()
 		e.Refused = "failed"
