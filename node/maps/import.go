@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"outrider/mesh/memory"
@@ -18,7 +19,7 @@ const (
 	layerExt  = ".geojson"
 	converted = ".converted" // like incoming, for the result of an import
 
-	importMemory = 56 << 20 // the index of the tiles, and those being reprojected
+	importMemory = 32<<20 + sqlite.MaxMemory // with the index of the tiles, or those being reprojected
 )
 
 // imports maps the formats that are converted on arrival to those that are stored.
@@ -50,7 +51,10 @@ func Check(name string, file io.ReaderAt, size int64) (err error) {
 	switch importedAs(name) {
 	case Ext:
 		if _, err = checkBeginning(name, io.NewSectionReader(file, 0, size)); err == nil {
-			_, err = sqlite.Open(file, size)
+			err = sqlite.CheckHeader(file, size)
+		}
+		if onDisk, ok := file.(*os.File); ok && hasOpenLog(onDisk.Name()) {
+			err = errOpenLog
 		}
 		return importError(err)
 	case "":
@@ -59,6 +63,26 @@ func Check(name string, file io.ReaderAt, size int64) (err error) {
 		}
 	}
 	return err
+}
+
+var errOpenLog = unusableError("a program is writing it or was interrupted, and the -wal or -journal file beside it holds a part: open it in that program and close it, then add it again")
+
+// hasOpenLog reports whether SQLite's write-ahead log or rollback journal of a database is in use.
+// One that is not is missing or empty, or begins with zeros.
+func hasOpenLog(path string) bool {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	return slices.ContainsFunc([]string{"-wal", "-journal"}, func(suffix string) bool {
+		log, err := os.Open(path + suffix)
+		if err != nil {
+			return errors.Is(err, os.ErrPermission)
+		}
+		defer log.Close()
+		var first [1]byte
+		_, _ = log.Read(first[:]) // an empty file leaves the zero
+		return first[0] != 0
+	})
 }
 
 // checkArrival is checkStart for a file of any supported format.
@@ -103,16 +127,13 @@ func importTiles(out io.WriterAt, file io.ReaderAt, size int64, mayWarp int) err
 		return err
 	}
 	defer release()
-	db, err := sqlite.Open(file, size)
-	if err != nil {
-		return err
-	}
 	w := newTileWriter(out)
-	if db.Table("gpkg_contents") != nil {
-		err = importGeoPackage(db, w, newWarper(w, mayWarp))
-	} else {
-		err = importMBTiles(db, w)
-	}
+	err = sqlite.Read(file, size, func(db *sqlite.DB) error {
+		if db.Has("gpkg_contents") {
+			return importGeoPackage(db, w, newWarper(w, mayWarp))
+		}
+		return importMBTiles(db, w)
+	})
 	if err != nil {
 		return err
 	}

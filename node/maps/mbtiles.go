@@ -2,94 +2,91 @@ package maps
 
 import (
 	"encoding/json"
-	"hash/maphash"
-	"slices"
+	"strings"
 
 	"outrider/node/maps/internal/sqlite"
 )
 
-// joins are the tables behind the view "tiles" in files that store equal tiles once.
-var joins = []struct{ places, contents, key string }{
-	{"map", "images", "tile_id"},                    // TileMill, mbutil, tippecanoe
-	{"tiles_shallow", "tiles_data", "tile_data_id"}, // Planetiler
+// mbtilesTable finds the tiles. A file that stores equal tiles once should have a view "tiles", but
+// the usual layouts are also read without it.
+func mbtilesTable(db *sqlite.DB) (tileTable, bool) {
+	for _, layout := range []struct{ table, from string }{
+		{"tiles", "tiles"},
+		{"tiles_with_hash", "tiles_with_hash"},
+		{"images", "map NATURAL JOIN images"},                   // TileMill, mbutil, tippecanoe
+		{"tiles_data", "tiles_shallow NATURAL JOIN tiles_data"}, // Planetiler
+	} {
+		if db.Has(layout.table) {
+			return tileTable{db, layout.from}, true
+		}
+	}
+	return tileTable{}, false
+}
+
+func readMetadata(db *sqlite.DB) (map[string]string, error) {
+	values := map[string]string{}
+	if !db.Has("metadata") {
+		return values, nil
+	}
+	err := db.Each("SELECT name, value FROM metadata WHERE name IN ('attribution', 'json', 'scheme', 'bounds', 'crs') LIMIT 100", func(r sqlite.Row) error {
+		values[strings.ToLower(strings.TrimSpace(r.Text("name")))] = r.Text("value")
+		return nil
+	})
+	return values, err
 }
 
 func importMBTiles(db *sqlite.DB, w *tileWriter) error {
-	fromNorth := false
-	err := db.Table("metadata").Scan(func(r sqlite.Row) error {
-		switch r.Text("name") {
-		case "attribution":
-			w.metadata.Attribution = r.Text("value")
-		case "json":
-			_ = json.Unmarshal(r.Bytes("value"), &w.metadata) // it only helps to choose a style
-		case "scheme":
-			fromNorth = r.Text("value") == "xyz"
+	tiles, ok := mbtilesTable(db)
+	if !ok {
+		return unusableError("its database has neither MBTiles nor GeoPackage tiles")
+	}
+	metadata, err := readMetadata(db)
+	if err != nil {
+		return err
+	}
+	if code, ok := strings.CutPrefix(strings.ToUpper(metadata["crs"]), "EPSG:"); ok && code != "3857" && code != "900913" {
+		return unusableError("its projection is not Web Mercator: export it in EPSG:3857")
+	}
+	w.metadata.Attribution = metadata["attribution"]
+	_ = json.Unmarshal([]byte(metadata["json"]), &w.metadata) // it only helps to choose a style
+
+	declared := parseBounds(metadata["bounds"])
+	south, north := placement{}, placement{}
+	n, err := tiles.addresses(func(at tileAddress) error {
+		if at.z > 0 && at.z <= maxZoom { // level 0 is the whole world
+			south.add(at.z, declared.overlaps(rowsFromSouth(at).degrees()))
+			north.add(at.z, declared.overlaps(at.degrees()))
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	place := func(r sqlite.Row, at extent) {
-		z, y := r.Int("zoom_level"), r.Int("tile_row")
-		if !fromNorth && z >= 0 {
-			y = 1<<z - 1 - y
-		}
-		w.place(z, r.Int("tile_column"), y, at)
-	}
-	for _, name := range []string{"tiles", "tiles_with_hash"} {
-		if tiles := db.Table(name); tiles.Has("tile_data") {
-			return copyTiles(w, tiles, place)
-		}
-	}
-	for _, j := range joins {
-		if places, contents := db.Table(j.places), db.Table(j.contents); places.Has(j.key) && contents.Has(j.key) {
-			return joinTiles(w, places, contents, j.key, place)
-		}
-	}
-	return unusableError("its database has neither MBTiles nor GeoPackage tiles")
-}
-
-func expectRows(w *tileWriter, t *sqlite.Table) (int64, error) {
-	n, err := t.Count()
-	if err != nil {
-		return 0, err
-	}
-	return n, w.expect(n)
-}
-
-func copyTiles(w *tileWriter, tiles *sqlite.Table, place func(sqlite.Row, extent)) error {
-	if _, err := expectRows(w, tiles); err != nil {
-		return err
-	}
-	return tiles.Scan(func(r sqlite.Row) error {
-		at, err := w.store(r.Bytes("tile_data"))
-		place(r, at)
-		return err
-	})
-}
-
-func joinTiles(w *tileWriter, places, contents *sqlite.Table, key string, place func(sqlite.Row, extent)) error {
-	n, err := expectRows(w, places)
+	order, err := rowOrder(south, north, strings.EqualFold(metadata["scheme"], "xyz"))
 	if err != nil {
 		return err
 	}
-	seed, byZoom := maphash.MakeSeed(), contents.Has("zoom_level")
-	id := func(r sqlite.Row) uint64 {
-		if byZoom {
-			return maphash.String(seed, r.Text("zoom_level")+"/"+r.Text(key))
-		}
-		return maphash.Bytes(seed, r.Bytes(key))
+	return tiles.copyTo(w, n, order)
+}
+
+// rowOrder decides from which pole a file counts its rows, given the placement of its tiles under
+// each order. The specification counts from the south. Files of both orders carry the unofficial
+// key scheme=xyz, so that only raises the question, and the declared area answers it.
+func rowOrder(south, north placement, saysXYZ bool) (func(tileAddress) tileAddress, error) {
+	switch {
+	case saysXYZ && len(south) > 0 && south.total() == north.total():
+		return nil, unusableError("its metadata has scheme=xyz, and no bounds that show whether rows count from the north: set its bounds, or remove that key")
+	case (saysXYZ || south.check() != nil) && north.total() > south.total():
+		return rowsFromNorth, north.check()
 	}
-	stored := make([]indexed, 0, n)
-	if err := copyTiles(w, contents, func(r sqlite.Row, at extent) { stored = append(stored, indexed{id(r), at}) }); err != nil {
-		return err
+	return rowsFromSouth, south.check()
+}
+
+func rowsFromNorth(at tileAddress) tileAddress { return at }
+
+func rowsFromSouth(at tileAddress) tileAddress {
+	if at.z >= 0 {
+		at.y = 1<<at.z - 1 - at.y
 	}
-	slices.SortFunc(stored, byID)
-	return places.Scan(func(r sqlite.Row) error {
-		if i, ok := slices.BinarySearchFunc(stored, indexed{id: id(r)}, byID); ok {
-			place(r, stored[i].at)
-		}
-		return nil
-	})
+	return at
 }

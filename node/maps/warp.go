@@ -11,8 +11,6 @@ import (
 	"math"
 	"slices"
 	"sort"
-
-	"outrider/node/maps/internal/sqlite"
 )
 
 const (
@@ -46,19 +44,19 @@ var projections = map[int]projection{
 type warper struct {
 	out    *tileWriter
 	left   int // tiles that it may still draw
-	cache  map[sqlite.Ref]*image.RGBA
+	cache  map[tileAddress]*image.RGBA
 	cached int // bytes
 }
 
 func newWarper(out *tileWriter, most int) *warper {
-	return &warper{out: out, left: most, cache: map[sqlite.Ref]*image.RGBA{}}
+	return &warper{out: out, left: most, cache: map[tileAddress]*image.RGBA{}}
 }
 
 // A source is one level of a pyramid, with its tiles.
 type source struct {
 	pyramid
 	level
-	rows map[image.Point]sqlite.Ref
+	rows map[image.Point]tileAddress
 }
 
 // zoom returns the Web Mercator zoom level that preserves the source's detail.
@@ -85,18 +83,15 @@ func covering(z, n int, convert func(int, float64) float64) (from, to int) {
 // sources returns the levels that have tiles, the coarsest first.
 func (w *warper) sources(p pyramid) ([]source, error) {
 	all, count := map[int]source{}, 0
-	err := p.tiles.Scan(func(r sqlite.Row) error {
+	_, err := p.tiles.addresses(func(at tileAddress) error {
 		count++
 		if count > w.left {
 			return errManyWarped
 		}
-		n := r.Int("zoom_level")
-		if l, ok := p.levels[n]; ok {
-			if all[n].rows == nil {
-				all[n] = source{p, l, map[image.Point]sqlite.Ref{}}
-			}
-			all[n].rows[image.Pt(r.Int("tile_column"), r.Int("tile_row"))] = r.Ref
+		if all[at.z].rows == nil {
+			all[at.z] = source{p, p.levels[at.z], map[image.Point]tileAddress{}}
 		}
+		all[at.z].rows[image.Pt(at.x, at.y)] = at
 		return nil
 	})
 	return slices.SortedFunc(maps.Values(all), func(a, b source) int { return cmp.Or(a.zoom()-b.zoom(), cmp.Compare(a.width, b.width)) }), err
@@ -104,6 +99,8 @@ func (w *warper) sources(p pyramid) ([]source, error) {
 
 // warp plans all tiles first, so that too many are refused before any is drawn.
 func (w *warper) warp(p pyramid) error {
+	clear(w.cache) // its addresses belong to the previous pyramid
+	w.cached = 0
 	sources, err := w.sources(p)
 	if err != nil || len(sources) == 0 {
 		return err
@@ -181,18 +178,18 @@ func (w *warper) draw(s *source, at tileAddress) (err error) {
 	return w.out.add(at.z, at.x, at.y, b.Bytes())
 }
 
-func (w *warper) decode(tiles *sqlite.Table, ref sqlite.Ref) (*image.RGBA, error) {
+func (w *warper) decode(tiles tileTable, ref tileAddress) (*image.RGBA, error) {
 	if img := w.cache[ref]; img != nil {
 		return img, nil
 	}
-	r, err := tiles.At(ref)
+	data, err := tiles.content(ref)
 	if err != nil {
 		return nil, err
 	}
-	if c, _, err := image.DecodeConfig(bytes.NewReader(r.Bytes("tile_data"))); err != nil || max(c.Width, c.Height) > maxSourceSide {
+	if c, _, err := image.DecodeConfig(bytes.NewReader(data)); err != nil || max(c.Width, c.Height) > maxSourceSide {
 		return nil, errWarpedTile
 	}
-	decoded, _, err := image.Decode(bytes.NewReader(r.Bytes("tile_data")))
+	decoded, _, err := image.Decode(bytes.NewReader(data))
 	if err != nil {
 		return nil, errWarpedTile
 	}

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"encoding/binary"
 	"encoding/json"
+	"hash/maphash"
 	"image"
 	"io"
 	"math"
@@ -13,8 +14,9 @@ import (
 )
 
 const (
-	maxImported = 1_000_000 // tiles; the index of an import takes up to 32 bytes of memory for each
+	maxImported = 1_000_000 // tiles; the index of an import takes 16 bytes of memory for each
 	leafEntries = 4096
+	maxRecent   = 1 << 15 // distinct tiles among which a repeated one is stored only once
 
 	typeMVT  = 1
 	typePNG  = 2
@@ -47,6 +49,8 @@ type tileWriter struct {
 	minZoom, maxZoom int
 	areas            [maxZoom + 1]image.Rectangle // of each level, in tiles
 	zip              *gzip.Writer
+	seeds            [2]maphash.Seed
+	recent           map[[2]uint64]extent // by the content's hash under each seed
 	metadata         struct {
 		Attribution string          `json:"attribution,omitempty"`
 		Layers      json.RawMessage `json:"vector_layers,omitempty"`
@@ -54,7 +58,7 @@ type tileWriter struct {
 }
 
 func newTileWriter(out io.WriterAt) *tileWriter {
-	return &tileWriter{out: out, minZoom: maxZoom, zip: gzip.NewWriter(nil)}
+	return &tileWriter{out: out, minZoom: maxZoom, zip: gzip.NewWriter(nil), seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, recent: map[[2]uint64]extent{}}
 }
 
 // expect reserves index space for n more tiles, or refuses them before any is copied.
@@ -122,8 +126,16 @@ func (w *tileWriter) place(z, x, y int, at extent) {
 	w.areas[z] = w.areas[z].Union(image.Rect(x, y, x+1, y+1))
 }
 
-func (w *tileWriter) add(z, x, y int, tile []byte) error {
-	at, err := w.store(tile)
+func (w *tileWriter) add(z, x, y int, tile []byte) (err error) {
+	hash := [2]uint64{maphash.Bytes(w.seeds[0], tile), maphash.Bytes(w.seeds[1], tile)}
+	at, repeated := w.recent[hash]
+	if !repeated {
+		if len(w.recent) == maxRecent {
+			clear(w.recent)
+		}
+		at, err = w.store(tile)
+		w.recent[hash] = at
+	}
 	w.place(z, x, y, at)
 	return err
 }

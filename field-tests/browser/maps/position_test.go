@@ -248,4 +248,20 @@ func TestLayersAndGridsFromAChat(t *testing.T) {
 	s.Shows(".map-credit", "Survey")
 	s.Shows("#map-shapes", "Amber")
 	drawn(s)
+
+	const point = "<Point><coordinates>11,48</coordinates></Point></Placemark>"
+	alice.Run("map", "add", written(t, dir, "plan.kml", []byte("<kml><Placemark><name>Main</name>"+point+"<Placemark><name>Spare</name><visibility>0</visibility>"+point+"</kml>")))
+	s.Reload()
+	s.Shows("#map-shapes", "Main")
+	s.Must(s.Wait("no hidden shape", `!document.querySelector('#map-shapes').textContent.includes('Spare')`))
+	s.Must(s.Click("#map-layers"))
+	s.Tap(".hidden-shapes label", "hides: 1")
+	s.Shows("#map-shapes", "Spare")
+
+	header, err := os.ReadFile(sheet)
+	s.Must(err)
+	header[18], header[19] = 2, 2 // the database uses a write-ahead log
+	s.Must(s.Pick("#map-upload", written(t, dir, "open.mbtiles", header)))
+	s.Shows("dialog", "may be open in another program")
+	s.Fits("map-hidden-shapes")
 }

@@ -69,6 +69,8 @@ func (r jsonReader) members(depth int) {
 	var p struct {
 		Name, Title, Label, Callsign, Description, Remarks, Stroke label
 		Marker                                                     label `json:"marker-color"`
+		Hidden                                                     bool
+		Visibility                                                 json.RawMessage // from converters of KML
 	}
 	first := len(r.shapes)
 	for r.more() {
@@ -88,11 +90,15 @@ func (r jsonReader) members(depth int) {
 			if key == "properties" {
 				_ = json.Unmarshal(raw, &p) // some writers put an empty list here
 			}
+			if key == "crs" && !nearWGS84(raw) {
+				r.fail(errDatum)
+			}
 		}
 	}
 	switch {
 	case kind == "Feature":
-		r.describe(first, properties{string(cmp.Or(p.Name, p.Title, p.Label, p.Callsign)), string(cmp.Or(p.Description, p.Remarks)), string(cmp.Or(p.Stroke, p.Marker))})
+		hidden := p.Hidden || slices.Contains([]string{"0", `"0"`, "false"}, string(p.Visibility))
+		r.describe(first, properties{string(cmp.Or(p.Name, p.Title, p.Label, p.Callsign)), string(cmp.Or(p.Description, p.Remarks)), string(cmp.Or(p.Stroke, p.Marker)), hidden})
 	case kind == "MultiPoint" && len(r.shapes) == first+1:
 		points := r.shapes[first].points
 		r.shapes = r.shapes[:first]
@@ -104,6 +110,17 @@ func (r jsonReader) members(depth int) {
 			r.shapes[i].kind = line
 		}
 	}
+}
+
+// nearWGS84 reports whether the "crs" of a file from before RFC 7946 names no EPSG code, or that of
+// a datum within about two metres of WGS 84. Older datums are hundreds of metres off.
+func nearWGS84(raw json.RawMessage) bool {
+	var crs struct{ Properties struct{ Name string } }
+	_ = json.Unmarshal(raw, &crs) // another form names no code
+	name := strings.ToUpper(crs.Properties.Name)
+	code := name[strings.LastIndexAny(name, ":/")+1:]
+	return !strings.Contains(name, "EPSG") ||
+		slices.Contains([]string{"4326", "4979", "4258", "4937", "4171", "4619", "4269", "4617", "6318", "4674", "4283", "7844", "4167", "4612", "6668", "4490"}, code)
 }
 
 // coordinates reads the rest of a coordinate list. The geometry's type may come later, so until

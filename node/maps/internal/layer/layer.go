@@ -1,5 +1,5 @@
 // Package layer converts KML, KMZ, GPX and GeoJSON to one plain form of GeoJSON: points,
-// lines and polygons without holes, each with a name, a description and a colour. Nothing
+// lines and polygons without holes, each with a name, a description, a colour and its visibility. Nothing
 // that a file links to is fetched, and errors quote none of its content.
 package layer
 
@@ -11,6 +11,7 @@ import (
 	"io"
 	"math"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -52,6 +53,7 @@ const (
 	errZip    Error = "its ZIP archive is damaged, encrypted or cut short"
 	errMany   Error = "a layer has at most 5,000 shapes and 200,000 points: split or simplify it"
 	errDeep   Error = "its structure is too complex"
+	errDatum  Error = "it declares another coordinate system: export it in WGS 84 (EPSG:4326)"
 	errPlace  Error = "it has coordinates that are not longitude and latitude: export it in WGS 84 (EPSG:4326)"
 )
 
@@ -59,6 +61,7 @@ type properties struct {
 	Name        string `json:"name,omitempty"`
 	Description string `json:"description,omitempty"`
 	Stroke      string `json:"stroke,omitempty"`
+	Hidden      bool   `json:"hidden,omitempty"`
 }
 
 type shape struct {
@@ -71,6 +74,7 @@ type shape struct {
 // A drawing collects shapes within the limits. It keeps its first error.
 type drawing struct {
 	shapes          []shape
+	checkpoints     []shape      // the named points of GPX routes
 	path            [][2]float64 // of the next shape
 	points, skipped int
 	err             error
@@ -105,9 +109,42 @@ func (d *drawing) end(kind string) {
 
 // describe gives properties to the shapes from first on.
 func (d *drawing) describe(first int, p properties) {
-	p = properties{clip(p.Name, 200), clip(p.Description, 500), clip(p.Stroke, 9)}
+	p = properties{clip(p.Name, 200), clip(p.Description, 500), clip(p.Stroke, 9), p.Hidden}
 	for i := first; i < len(d.shapes); i++ {
 		d.shapes[i].properties = p
+	}
+}
+
+// addCheckpoints adds the named points of routes, except those that are waypoints too. Route
+// planners number every point, so all are left out if they exceed the limits.
+func (d *drawing) addCheckpoints() {
+	type namedPlace struct {
+		name  string
+		place [2]float64
+	}
+	if len(d.shapes)+len(d.checkpoints) > maxShapes || d.points+len(d.checkpoints) > maxPoints {
+		return
+	}
+	drawn := map[namedPlace]bool{}
+	for _, s := range d.shapes {
+		if len(s.points) == 1 {
+			drawn[namedPlace{s.Name, s.points[0]}] = true
+		}
+	}
+	for _, s := range d.checkpoints {
+		if key := (namedPlace{s.Name, s.points[0]}); !drawn[key] {
+			drawn[key] = true
+			d.shapes = append(d.shapes, s)
+		}
+	}
+}
+
+// showIfAllHidden is for a folder that was switched off when somebody exported it.
+func (d *drawing) showIfAllHidden() {
+	if !slices.ContainsFunc(d.shapes, func(s shape) bool { return !s.Hidden }) {
+		for i := range d.shapes {
+			d.shapes[i].Hidden = false
+		}
 	}
 }
 
@@ -140,6 +177,8 @@ func Convert(r io.Reader) ([]byte, error) {
 	case d.err != nil:
 		return nil, d.err
 	case len(d.shapes) > 0:
+		d.addCheckpoints()
+		d.showIfAllHidden()
 		return d.encode(), nil
 	case d.skipped > 0:
 		return nil, Error("it has only images, models or network links: export imagery as MBTiles or GeoPackage")

@@ -21,7 +21,19 @@ var markup = regexp.MustCompile(`</?[a-zA-Z!][^>]*>`)
 type element struct {
 	properties
 	tag, id, style string
-	first          int // index of its first shape
+	first          int    // index of its first shape
+	firstPoint     int    // index in the current path
+	field          string // the name of a KML data field, in lower case
+}
+
+// setField takes a name or description from a data field, where GIS programs export them.
+func (e *element) setField(field, text string) {
+	switch field {
+	case "name", "title", "label", "callsign":
+		e.Name = cmp.Or(e.Name, text)
+	case "description", "remarks":
+		e.Description = cmp.Or(e.Description, text)
+	}
 }
 
 // An xmlReader reads KML and GPX, whose element names do not clash.
@@ -83,7 +95,7 @@ func (r *xmlReader) enter(t xml.StartElement) {
 		}
 		return ""
 	}
-	r.open = append(r.open, element{tag: t.Name.Local, id: attribute("id"), first: len(r.shapes)})
+	r.open = append(r.open, element{tag: t.Name.Local, id: attribute("id"), field: strings.ToLower(attribute("name")), first: len(r.shapes), firstPoint: len(r.path)})
 	r.text = r.text[:0]
 	if len(r.open) > maxDepth {
 		r.fail(errDeep)
@@ -104,7 +116,25 @@ func (r *xmlReader) leave() {
 	parent := &r.open[len(r.open)-1]
 	switch e.tag {
 	case "name":
-		parent.Name = text
+		parent.Name = cmp.Or(text, parent.Name)
+	case "visibility":
+		parent.Hidden = text == "0" || text == "false"
+	case "Folder", "Document":
+		for i := e.first; e.Hidden && i < len(r.shapes); i++ {
+			r.shapes[i].Hidden = true
+		}
+	case "SimpleData":
+		parent.setField(e.field, text)
+	case "value":
+		parent.setField(parent.field, text)
+	case "Data", "SchemaData", "ExtendedData":
+		parent.Name = cmp.Or(parent.Name, e.Name)
+		parent.Description = cmp.Or(parent.Description, e.Description)
+	case "rtept":
+		if e.Name != "" && len(r.path) > e.firstPoint && len(r.checkpoints) < maxShapes {
+			named := properties{Name: clip(e.Name, 200), Description: clip(e.Description, 500)}
+			r.checkpoints = append(r.checkpoints, shape{properties: named, kind: point, points: [][2]float64{r.path[e.firstPoint]}})
+		}
 	case "description", "desc":
 		parent.Description = strings.Join(strings.Fields(html.UnescapeString(markup.ReplaceAllString(clip(text, 8000), " "))), " ")
 	case "color":

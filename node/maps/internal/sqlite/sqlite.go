@@ -1,20 +1,24 @@
-// Package sqlite scans the tables of an SQLite 3 file. It runs no SQL and holds one row
-// in memory at a time, which is all that importing tiles needs. A full engine without cgo
-// would add megabytes to the program and execute the views of untrusted files.
+// Package sqlite queries an untrusted SQLite file. The file's views are programs, so the engine
+// runs read-only, without temporary files, and with limits on memory, work and SQL features.
+// Start with [Read].
 package sqlite
 
 import (
+	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"io"
-	"math"
-	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/vfs/readervfs"
 )
 
 // Magic begins every database.
 const Magic = "SQLite format 3\x00"
 
-// An Error says what is wrong with a file.
+// An Error says what is wrong with a file. It quotes none of the content.
 type Error string
 
 func (e Error) Error() string { return string(e) }
@@ -22,211 +26,118 @@ func (e Error) Error() string { return string(e) }
 const (
 	errDamaged  Error = "its database is damaged"
 	errShort    Error = "it is cut short"
-	errEncoding Error = "its database is not in UTF-8"
 	errLargeRow Error = "it has a tile or row of more than 8 MiB"
+	errCostly   Error = "its database is too costly to read, as when a view lacks an index: export the map again"
+	errSchema   Error = "its database lacks a table or column, or has a view that is not supported: export the map again"
 )
 
-const (
-	headerSize = 100
-	maxRow     = 8 << 20
-	maxDepth   = 20 // of a b-tree, as in SQLite
+const headerSize = 100
 
-	indexInterior = 2
-	tableInterior = 5
-	indexLeaf     = 10
-	tableLeaf     = 13
-)
-
-var be = binary.BigEndian
-
-// A DB is an open database.
-type DB struct {
-	file             io.ReaderAt
-	size             int64
-	pageSize, usable int
-	tables           map[string]*Table
-}
-
-// Open reads the header and the schema.
-func Open(file io.ReaderAt, size int64) (*DB, error) {
+// CheckHeader reports the faults that a file's header and size show.
+func CheckHeader(file io.ReaderAt, size int64) error {
 	head := make([]byte, headerSize)
 	if n, _ := file.ReadAt(head, 0); n < headerSize {
-		return nil, errShort
-	}
-	db := &DB{file: file, size: size, pageSize: int(head[16])<<8 | int(head[17])<<16, tables: map[string]*Table{}}
-	db.usable = db.pageSize - int(head[20])
-	counted := be.Uint32(head[24:]) == be.Uint32(head[92:]) // old writers do not keep the page count
-	switch {
-	case string(head[:len(Magic)]) != Magic, db.usable < 480, db.pageSize > 1<<16, db.pageSize&(db.pageSize-1) != 0:
-		return nil, errDamaged
-	case counted && int64(be.Uint32(head[28:]))*int64(db.pageSize) > size:
-		return nil, errShort
-	case be.Uint32(head[56:]) > 1:
-		return nil, errEncoding
-	}
-	return db, db.readSchema()
-}
-
-// A cursor reads at most as many pages and row bytes as the file has, so that a cycle in a corrupt
-// file cannot loop forever.
-type cursor struct {
-	db           *DB
-	pages, bytes int64
-	row, spill   []byte
-}
-
-func (db *DB) cursor() *cursor {
-	return &cursor{db: db, pages: db.size / int64(db.pageSize), bytes: db.size, spill: make([]byte, db.usable)}
-}
-
-func (c *cursor) read(page []byte, number uint32) error {
-	c.pages--
-	if c.pages < 0 || number == 0 {
-		return errDamaged
-	}
-	n, err := c.db.file.ReadAt(page, int64(number-1)*int64(c.db.pageSize))
-	if n == len(page) {
-		return nil
-	} else if errors.Is(err, io.EOF) {
 		return errShort
 	}
-	return err
+	be := binary.BigEndian
+	pageSize := int64(head[16])<<8 | int64(head[17])<<16
+	counted := be.Uint32(head[24:]) == be.Uint32(head[92:]) // old writers do not keep the page count
+	switch {
+	case string(head[:len(Magic)]) != Magic, pageSize < 512, pageSize > 1<<16, pageSize&(pageSize-1) != 0:
+		return errDamaged
+	case size%pageSize != 0 && !counted, counted && int64(be.Uint32(head[28:]))*pageSize > size:
+		return errShort
+	}
+	return nil
 }
 
-// A Ref locates a row in its file.
-type Ref struct {
-	page   uint32
-	offset uint16
-	kind   byte
+// A DB is an open database. It is not safe for concurrent use.
+type DB struct {
+	conn *sqlite3.Conn
+	size int64
 }
 
-// walk visits the cells that hold rows. In a table without rowids, interior pages hold rows too.
-func (c *cursor) walk(number uint32, depth int, visit func(Ref, []byte) error) error {
-	page := make([]byte, c.db.usable)
-	if err := c.read(page, number); err != nil {
+// Read opens a file for the duration of use.
+func Read(file io.ReaderAt, size int64, use func(*DB) error) (err error) {
+	if err := CheckHeader(file, size); err != nil {
 		return err
 	}
-	head := page
-	if number == 1 {
-		head = page[headerSize:]
-	}
-	kind := head[0]
-	cells := int(be.Uint16(head[3:]))
-	pointers := head[8:]
-	interior := kind == indexInterior || kind == tableInterior
-	if interior {
-		pointers = head[12:]
-	}
-	if depth > maxDepth || 2*cells > len(pointers) || !interior && kind != indexLeaf && kind != tableLeaf {
-		return errDamaged
-	}
-	for i := range cells {
-		at := be.Uint16(pointers[2*i:])
-		if int(at)+4 > len(page) {
-			return errDamaged
+	name := rand.Text()
+	readervfs.Create(name, sizedFile{file, size})
+	defer readervfs.Delete(name)
+	defer func() {
+		if recover() != nil { // the engine panics when it reaches MaxMemory
+			err = errCostly
 		}
-		if interior {
-			if err := c.walk(be.Uint32(page[at:]), depth+1, visit); err != nil {
-				return err
-			}
-			at += 4
-		}
-		if kind != tableInterior {
-			if err := visit(Ref{number, at, kind}, page[at:]); err != nil {
-				return err
-			}
-		}
+	}()
+	conn, err := sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), MaxMemory), "file:"+name+"?vfs=reader&mode=ro")
+	if err != nil {
+		return explain(err)
 	}
-	if interior {
-		return c.walk(be.Uint32(head[8:]), depth+1, visit)
+	defer conn.Close()
+	if err := confine(conn); err != nil {
+		return explain(err)
 	}
-	return nil
+	return use(&DB{conn, size})
 }
 
-// record joins a cell with its overflow pages. The result is valid until the next call.
-func (c *cursor) record(kind byte, cell []byte) (rowid uint64, record []byte, err error) {
-	length, cell := varint(cell)
-	u := c.db.usable
-	most, least := (u-12)*64/255-23, (u-12)*32/255-23
-	if kind == tableLeaf {
-		rowid, cell = varint(cell)
-		most = u - 35
-	}
-	if length > uint64(c.bytes) {
-		return 0, nil, errDamaged
-	} else if length > maxRow {
-		return 0, nil, errLargeRow
-	}
-	c.bytes -= int64(length)
-	size := int(length)
-	if size <= min(most, len(cell)) {
-		return rowid, cell[:size], nil
-	}
-	local := least + (size-least)%(u-4)
-	if local > most {
-		local = least
-	}
-	if size <= most || local+4 > len(cell) {
-		return 0, nil, errDamaged
-	}
-	c.row = append(slices.Grow(c.row[:0], size), cell[:local]...)
-	for next := be.Uint32(cell[local:]); len(c.row) < size; next = be.Uint32(c.spill) {
-		if err := c.read(c.spill, next); err != nil {
-			return 0, nil, err
-		}
-		c.row = append(c.row, c.spill[4:min(u, 4+size-len(c.row))]...)
-	}
-	return rowid, c.row, nil
+type sizedFile struct {
+	io.ReaderAt
+	size int64
 }
 
-// varint decodes an SQLite varint. If b is too short it returns math.MaxUint64, which is never a
-// valid length.
-func varint(b []byte) (v uint64, rest []byte) {
-	for i, x := range b {
-		if i == 8 {
-			return v<<8 | uint64(x), b[9:]
-		}
-		v = v<<7 | uint64(x&0x7f)
-		if x < 0x80 {
-			return v, b[i+1:]
-		}
+func (f sizedFile) Size() (int64, error) { return f.size, nil }
+
+// explain replaces an error of the engine, whose text may quote the file.
+func explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, sqlite3.IOERR_READ):
+		return sqlite3.IOERR_READ // the disk's fault, not the file's
+	case errors.Is(err, sqlite3.TOOBIG):
+		return errLargeRow
+	case errors.Is(err, sqlite3.INTERRUPT):
+		return errCostly
+	case errors.Is(err, sqlite3.ERROR), errors.Is(err, sqlite3.AUTH):
+		return errSchema
 	}
-	return math.MaxUint64, nil
+	return errDamaged
 }
 
-// decode fills values with nil, int64, float64 or []byte.
-func decode(record []byte, values []any) error {
-	length, types := varint(record)
-	begin := len(record) - len(types)
-	if length > uint64(len(record)) || length < uint64(begin) {
-		return errDamaged
+// Quote returns a name from a file as an SQL identifier.
+func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+// Has reports whether there is a table or view of that name.
+func (db *DB) Has(name string) (found bool) {
+	const query = "SELECT 1 FROM sqlite_schema WHERE type IN ('table', 'view') AND name = ? COLLATE NOCASE"
+	_ = db.Each(query, func(Row) error { found = true; return nil }, name) // Read has checked the schema
+	return found
+}
+
+// Each runs a query, and visits its rows until visit fails. visit must not start another query.
+func (db *DB) Each(query string, visit func(Row) error, args ...string) error {
+	work := newBudget(db.size)
+	db.conn.SetInterrupt(work)
+	stmt, _, err := db.conn.Prepare(query)
+	if err != nil {
+		return explain(err)
 	}
-	types, body := record[begin:length], record[length:]
-	for i := 0; i < len(values) && len(types) > 0; i++ {
-		var serial uint64
-		serial, types = varint(types)
-		size := (serial - 12) / 2
-		if serial < 12 {
-			size = [12]uint64{0, 1, 2, 3, 4, 6, 8, 8}[serial]
+	defer stmt.Close()
+	for i, arg := range args {
+		if err := stmt.BindText(i+1, arg); err != nil {
+			return explain(err)
 		}
-		if size > uint64(len(body)) {
-			return errDamaged
-		}
-		switch {
-		case serial >= 12:
-			values[i] = body[:size]
-		case serial == 8, serial == 9:
-			values[i] = int64(serial - 8)
-		case serial == 7:
-			values[i] = math.Float64frombits(be.Uint64(body))
-		case size > 0:
-			n := int64(int8(body[0]))
-			for _, b := range body[1:size] {
-				n = n<<8 | int64(b)
-			}
-			values[i] = n
-		}
-		body = body[size:]
 	}
-	return nil
+	row := Row{stmt: stmt}
+	for i := range stmt.ColumnCount() {
+		row.columns = append(row.columns, strings.ToLower(stmt.ColumnName(i)))
+	}
+	for stmt.Step() {
+		work.refundStep()
+		if err := visit(row); err != nil {
+			return err
+		}
+	}
+	return explain(stmt.Err())
 }

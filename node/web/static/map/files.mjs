@@ -49,6 +49,17 @@ function row(m, actions) {
     m.removable ? smallButton('remove', t('map.file_remove', { name }), actions.remove) : null);
 }
 
+/** Returns the switch for the shapes that a layer's file hides, if there are any. @type {(m: MapFile, paint: () => void) => HTMLElement[]} */
+function hiddenShapesRow(m, paint) {
+  const layer = layerOf(m);
+  if (!layer?.hidden?.length) return [];
+  const onchange = () => {
+    layer.showsHidden = !layer.showsHidden;
+    paint();
+  };
+  return [h('li', { class: 'map-file hidden-shapes' }, h('label', h('input', { type: 'checkbox', checked: Boolean(layer.showsHidden), onchange }), h('span', t('map.hidden_shapes', { n: layer.hidden.length }))))];
+}
+
 /**
  * @param {import('./things.mjs').Things} things
  * @param {{paint: () => void, show: (file: MapFile) => void}} map
@@ -62,7 +73,7 @@ export function layersDialog(things, map) {
   const files = () => [...chatLayers(things.files), ...things.files];
   const close = (/** @type {string} */ message) => { closeLayer(message); paint(); map.paint(); };
   /** @type {() => void} */
-  const paint = () => replace(list, files().length ? files().map((m) => row(m, {
+  const paint = () => replace(list, files().length ? files().flatMap((m) => [row(m, {
     show: () => { sheet.close(); map.show(m); },
     share: () => sendFileDialog(m, sheet.close),
     keep: () => askToUse({ id: m.message, file: m }, () => {
@@ -74,7 +85,7 @@ export function layersDialog(things, map) {
       title: t('map.delete'), words: t('map.file_remove_sure', { name: text.label(m.name, 100) }), yes: t('map.delete'), kind: 'danger', why,
       act: () => api.call('DELETE', pathOf(m.name)).then(() => things.askFiles()).then(paint),
     })),
-  })) : h('li', { class: 'quiet' }, t('map.no_files')));
+  }), ...hiddenShapesRow(m, map.paint)]) : h('li', { class: 'quiet' }, t('map.no_files')));
   const bar = progress(0, 1, t('map.file_add'));
   const status = h('p', { class: 'quiet', role: 'status' });
   const stopButton = key('stop', t('map.stop'), async () => {

@@ -12,7 +12,7 @@ import { look, objectThing } from './things.mjs';
 import { pathOf } from './upload.mjs';
 
 /** @typedef {import('./files.mjs').MapFile} MapFile */
-/** @typedef {{file: MapFile, things: import('./things.mjs').Thing[], skipped?: number, failed?: boolean, loading?: boolean}} Layer */
+/** @typedef {{file: MapFile, things: import('./things.mjs').Thing[], hidden?: import('./things.mjs').Thing[], showsHidden?: boolean, skipped?: number, failed?: boolean, loading?: boolean}} Layer */
 
 const PATIENCE_MS = 300000; // megabytes over a thin link
 const MOST_POINTS = 20000; // of one line
@@ -32,6 +32,8 @@ let searches = 0;
 export const keyOf = (/** @type {MapFile} */ file) => file.message ?? file.name;
 export const titleOf = (/** @type {MapFile} */ file) => text.label(file.name.replace(/\.\w+$/, ''), 100);
 export const layerOf = (/** @type {MapFile} */ file) => layers.get(keyOf(file));
+/** Returns the shapes to draw. Those that the file hides are drawn only on request. */
+export const shapesOf = (/** @type {Layer} */ layer) => (layer.showsHidden ? layer.things.concat(layer.hidden ?? []) : layer.things);
 const loadedFromChats = () => [...layers.values()].map((l) => l.file).filter((file) => file.message);
 
 /** @param {string} key */
@@ -99,12 +101,13 @@ listen((type, data) => {
 async function load(file) {
   const path = file.message ? `${pathOf('layer')}${api.query({ message: file.message })}` : pathOf(file.name);
   const { features, bbox, skipped } = await api.call('GET', path, { signal: AbortSignal.timeout(PATIENCE_MS) });
-  const things = /** @type {any[]} */ (features).flatMap(({ geometry: { type, coordinates }, properties: p }, i) => {
+  const things = (/** @type {boolean} */ hidden) => /** @type {any[]} */ (features).flatMap(({ geometry: { type, coordinates }, properties: p }, i) => {
+    if (Boolean(p.hidden) !== hidden) return [];
     const line = /** @type {any[]} */ (thinned(type === 'Point' ? [coordinates] : type === 'Polygon' ? coordinates[0] : coordinates, MOST_POINTS));
     const colour = p.stroke ?? COLOUR;
     return objectThing({ id: `${keyOf(file)}/${i}`, layer: titleOf(file), kind: KINDS[type], label: p.name, remarks: p.description, colour, fill: colour, points: line.map(([lon, lat]) => [lat, lon]) }) ?? [];
   });
-  return { file: { ...file, bounds: bbox }, things, skipped };
+  return { file: { ...file, bounds: bbox }, things: things(false), hidden: things(true), skipped };
 }
 
 /** @param {any} m */

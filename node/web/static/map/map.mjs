@@ -21,7 +21,7 @@ import { goToDialog } from './goto.mjs';
 import { WIDEST } from './grid.mjs';
 import { cornersOf, Ground } from './ground.mjs';
 import { errorLine, key, refuse, say } from './keys.mjs';
-import { followShared, keyOf, openMessage, retryLayers, shownLayers } from './layers.mjs';
+import { followShared, keyOf, openMessage, retryLayers, shapesOf, shownLayers } from './layers.mjs';
 import { Navigation, typedDestination } from './navigate.mjs';
 import { newsNotice } from './news.mjs';
 import { ownCard, shareDialog, sharesCard } from './share.mjs';
@@ -343,7 +343,7 @@ class Screen {
     const people = this.things.people();
     const objects = this.things.objects();
     const layers = shownLayers(this.things.files, now(), () => model.changed('map-layers'));
-    const shapes = [this.#grid ?? [], ...layers.map((l) => l.things)].flat();
+    const shapes = [this.#grid ?? [], ...layers.map(shapesOf)].flat();
     const count = people.length + objects.length + shapes.length;
     const failed = this.#baseMapFailed || layers.some((l) => l.failed);
     const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency'), shapes];

@@ -73,6 +73,8 @@ async function fingerprintOf(file) {
   return (sum >>> 0).toString(16);
 }
 
+let warnedOfLog = ''; // the name of the last file that was refused because it may be open
+
 /**
  * Rejects a file whose header shows that it has the wrong format or is truncated. The page checks
  * this itself, because a browser would not see the node's refusal until the upload had finished.
@@ -88,6 +90,11 @@ async function checkHeader(file) {
   const pages = head.getUint32(28);
   const pageCountValid = head.getUint32(24) === head.getUint32(92);
   if (pageCountValid && pages * pageSize > file.size) throw new api.ApiError(0, 'short');
+  const usesLog = head.getUint8(18) === 2; // a browser cannot see whether a write-ahead log lies beside the file
+  if (usesLog && warnedOfLog !== file.name) {
+    warnedOfLog = file.name;
+    throw new api.ApiError(0, 'open');
+  }
 }
 
 /**

@@ -195,5 +195,7 @@ export default {
   'map.skipped': 'images and links not shown: {n}',
   'map.file_converting': 'The node is importing {name} ({size}).',
   'map.refused.format': 'The content of this file does not match its extension.',
+  'map.hidden_shapes': 'Shapes that the file hides: {n}',
+  'map.refused.open': 'This file may be open in another program, and then lacks tiles. Close it there, and select it again.',
   'map.refused.short': 'This file is cut short. Copy it again.',
 };
