@@ -81,6 +81,8 @@ type PacketRadio struct {
 	// DutyPerMille is the share of time in which this node may send, 0 for no limit. The gate
 	// enforces it. The channel uses it to keep most of that time for messages.
 	DutyPerMille func() int
+	// SendUrgent, if set, replaces Medium.Send for the frames that ChannelConfig.Gate calls urgent.
+	SendUrgent func(frame []byte) error
 	// Kinds lists what this node sends, by the names of ChannelStatus.Airtime. Nil allows all.
 	Kinds []string
 	// Files lists the files that their senders have confirmed for this radio. Call

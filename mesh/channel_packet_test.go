@@ -183,5 +183,5 @@ func (r *radioNode) packetRadio() *mesh.PacketRadio {
 	if !r.ether.packet {
 		return nil
 	}
-	return &mesh.PacketRadio{Files: r.confirmedFiles}
+	return &mesh.PacketRadio{Files: r.confirmedFiles, SendUrgent: r.sendUrgent}
 }

@@ -41,6 +41,8 @@ type ether struct {
 // A radioNode is a shell with its medium and its trust.
 type radioNode struct {
 	*testNode
+	urgentBytes int
+
 	ether     *ether
 	place     int
 	events    *mesh.Subscription

@@ -25,6 +25,7 @@ type channelDriver struct {
 
 	overhead int      // of authentication
 	pending  [][]byte // frames of auth that wait for a packet radio
+	urgent   bool     // the frame that pollPacket returned last
 
 	start             time.Time
 	started           bool // the engine has its items
@@ -191,8 +192,12 @@ func (d *channelDriver) transmit() time.Duration {
 
 // send hands over frames together, or the gap in a pair would measure this processor.
 func (d *channelDriver) send(frames [][]byte) {
+	send := d.medium.Send
+	if d.urgent && d.packet.radio.SendUrgent != nil {
+		send = d.packet.radio.SendUrgent
+	}
 	for _, f := range frames {
-		if d.err == nil && d.medium.Send(f) == nil { // otherwise it is lost, as on the air
+		if d.err == nil && send(f) == nil { // otherwise it is lost, as on the air
 			d.tx += uint64(len(f))
 		}
 	}
@@ -232,6 +237,7 @@ func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
 	if next <= now && len(d.pending) > 0 {
 		frames, d.pending = d.pending[:1], d.pending[1:]
 		d.engine.Foreign(now, len(frames[0])-d.overhead, true)
+		d.urgent = d.engine.Alerting() // the alert waits for this frame
 		return frames, now
 	}
 	if d.err != nil || !d.auth.Introduced() {
@@ -240,6 +246,7 @@ func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
 	payload, again := d.engine.Poll(now)
 	if payload != nil {
 		frames = [][]byte{sealPacket(d.auth, payload)}
+		d.urgent = d.engine.PolledUrgent()
 	}
 	return frames, min(next, again)
 }

@@ -37,6 +37,7 @@ type Engine struct {
 
 	gate, urgentGate gate
 	budget           budget // of a packet radio
+	polledUrgent     bool   // see PolledUrgent
 
 	archive  bool // this node serves one
 	seq      uint16

@@ -58,10 +58,13 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	switch {
 	case !first && beacon:
 		e.fillBeacon(now, b)
+		e.polledUrgent = false
 	case !first && tier >= 0:
 		e.fillPacketFeedback(now, b, feedbackTiers[tier].last, feedbackTiers[tier].use)
+		e.polledUrgent = feedbackTiers[tier].last == Urgent
 	case j != nil:
 		e.fillJob(now, b, j, queue)
+		e.polledUrgent = queue == Urgent
 	default:
 		return nil, next
 	}
@@ -74,6 +77,9 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	}
 	return frame, now
 }
+
+// PolledUrgent reports whether the last frame for a packet radio had an urgent item, or feedback about one.
+func (e *Engine) PolledUrgent() bool { return e.polledUrgent }
 
 // nextJob returns the job to send now, if any, and the class that it counts as. What a
 // neighbour causes beyond its share goes with the files.
