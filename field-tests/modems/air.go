@@ -58,6 +58,16 @@ func (a *Air) do(f func()) {
 	}
 }
 
+// firmwareAt returns the firmware of a station, or nil for a jammer.
+func (a *Air) firmwareAt(station int) firmware {
+	for _, d := range a.devices {
+		if d.Station == station {
+			return d.firmware
+		}
+	}
+	return nil
+}
+
 // Now returns the time as frames record it.
 func (a *Air) Now() time.Duration { return time.Since(a.start) }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // MeshtasticConfig describes a device. It has the public primary channel, and the private
-// channel 1, "outrider".
+// channel 1, "outrider". Unless Factory is set, it is a hidden client that shares no position.
 type MeshtasticConfig struct {
 	Preset      string // long-fast (default), medium-fast, short-fast or short-turbo
 	Firmware    string // 2.7.15 by default; 2.8 signs short broadcasts, and 2.3 reboots for each change
@@ -23,6 +23,13 @@ type MeshtasticConfig struct {
 	Licensed    bool
 	Managed     bool          // it ignores the host's admin messages
 	Telemetry   time.Duration // how often it transmits by itself; 0 is never
+
+	Factory     bool      // the role, position sharing and Bluetooth PIN of a new device without a screen
+	Settings    Settings  // applied last
+	Ignores     []*Device // marked as ignored in its list of nodes
+	Edition     int       // from 16 on, an event's firmware, which passes only the core ports
+	Locked      bool      // lockdown: it hides its settings and exchanges no packets with the host
+	EndlessList bool      // it never finishes its list of nodes, and passes no packets meanwhile
 }
 
 const (
@@ -44,8 +51,13 @@ const (
 
 type meshtastic struct {
 	Device
-	config MeshtasticConfig
-	lora   pb // the stored settings
+	config     MeshtasticConfig
+	modulation air.LoRa
+
+	stored      map[string]pb // by section
+	ignored     map[uint32]bool
+	unprocessed int // admin requests in the present input
+	restartAt   time.Duration
 
 	in                 []byte
 	serving            bool // a host has asked for the settings
@@ -54,11 +66,13 @@ type meshtastic struct {
 	hostIDs            []uint32
 	packets, ownPacket uint32
 
-	seen  map[[2]uint32]bool // by sender and id
-	texts []string
+	seen   map[[2]uint32]bool // by sender and id
+	named  map[uint32]bool    // senders whose name it has heard
+	recent map[uint32]int     // packets by sender, for the rate limit
+	texts  []string
 }
 
-// Meshtastic adds a Meshtastic device in the role of a client.
+// Meshtastic adds a Meshtastic device.
 func (a *Air) Meshtastic(c MeshtasticConfig) *Device {
 	c.Preset, c.Firmware = cmp.Or(c.Preset, "long-fast"), cmp.Or(c.Firmware, "2.7.15")
 	modulation, err := air.Preset(c.Preset)
@@ -67,14 +81,16 @@ func (a *Air) Meshtastic(c MeshtasticConfig) *Device {
 		a.tb.Fatalf("modems: no preset %q", c.Preset)
 	}
 	region := (3 - 2*bit(c.US)) * bit(!c.NoRegion)
-	m := &meshtastic{config: c, seen: map[[2]uint32]bool{}}
-	m.lora = decode(pb{1: 1, 2: preset, 7: region, 8: 3, 9: bit(!c.TransmitOff), 10: 27, 104: 1}.encode())
+	m := &meshtastic{config: c, modulation: modulation, seen: map[[2]uint32]bool{}, named: map[uint32]bool{}, recent: map[uint32]int{}, ignored: map[uint32]bool{}}
+	m.install(pb{1: 1, 2: preset, 7: region, 8: 3, 9: bit(!c.TransmitOff), 10: 27, 104: 1})
 	a.add(&m.Device, m, air.Radio{
 		Airtime: modulation.Airtime, Slot: modulation.Slot(), Receive: m.hear,
 		Window: func() int { return 8 << (m.radio.Load() / 20) },
 	})
 	a.do(func() {
 		m.every(time.Minute, func() { m.toHost(m.own(0, pb{1: 67, 2: m.metrics()})) })
+		m.every(time.Hour, m.announce)
+		m.every(5*time.Minute, func() { clear(m.recent) })
 		if c.Telemetry > 0 {
 			m.every(c.Telemetry, func() { m.transmit(m.own(0, pb{1: 67, 2: m.metrics()}), air.Packet{}) })
 		}
@@ -89,7 +105,11 @@ func (m *meshtastic) every(period time.Duration, do func()) {
 	})
 }
 
-func (m *meshtastic) number() uint32     { return 0x11223344 + uint32(m.Station) }
+const firstNumber = 0x11223344
+
+// Number returns the node number of a Meshtastic device.
+func (d *Device) Number() uint32 { return firstNumber + uint32(d.Station) }
+
 func (m *meshtastic) now() time.Duration { return m.air.channel.Now() }
 
 func (m *meshtastic) metrics() pb {
@@ -97,7 +117,7 @@ func (m *meshtastic) metrics() pb {
 }
 
 func (m *meshtastic) user() pb {
-	return pb{1: fmt.Sprintf("!%08x", m.number()), 2: m.config.Name, 6: bit(m.config.Licensed)}
+	return pb{1: fmt.Sprintf("!%08x", m.Number()), 2: m.config.Name, 6: bit(m.config.Licensed)}
 }
 
 func streamFrame(message pb) []byte {
@@ -131,6 +151,7 @@ func (m *meshtastic) input(b []byte) {
 	if m.now() < m.booted {
 		return
 	}
+	m.unprocessed = 0
 	for m.in, m.lastInput = append(m.in, b...), m.now(); len(m.in) >= 4; {
 		size := int(m.in[2])<<8 | int(m.in[3])
 		if !bytes.HasPrefix(m.in, []byte{0x94, 0xC3}) || size > 512 {
@@ -157,24 +178,6 @@ func (m *meshtastic) input(b []byte) {
 	}
 }
 
-func (m *meshtastic) sendSettings(id int64) {
-	m.say(pb{3: pb{1: int64(m.number()), 11: 30200}})
-	m.say(pb{4: pb{1: int64(m.number()), 2: m.user()}})
-	m.say(pb{13: pb{1: m.config.Firmware, 999: "a future field"}})
-	m.say(pb{10: pb{2: pb{2: "\x01"}, 3: 1}})
-	m.say(pb{10: pb{1: 1, 2: pb{2: strings.Repeat("k", 32), 3: "outrider"}, 3: 2}})
-	for i := 2; i < 8; i++ {
-		m.say(pb{10: pb{1: i}})
-	}
-	m.say(pb{5: pb{1: pb{}}})
-	m.say(pb{5: pb{6: m.lora}, 999: 1})
-	if id != 69420 {
-		m.say(pb{4: pb{1: 77, 2: pb{2: "Another node"}}})
-	}
-	m.say(pb{7: id})
-	m.serving = true
-}
-
 func (m *meshtastic) queueStatus(result int, id uint32) {
 	status := pb{2: meshtasticQueue - m.radio.Queued(), 3: meshtasticQueue, 4: int64(id)}
 	if result != 0 {
@@ -185,7 +188,7 @@ func (m *meshtastic) queueStatus(result int, id uint32) {
 
 func (m *meshtastic) answer(request uint32, port int, payload pb) {
 	m.ownPacket++
-	m.toHost(pb{1: m.number(), 2: m.number(), 4: pb{1: port, 2: payload, 6: request}, 6: m.ownPacket})
+	m.toHost(pb{1: m.Number(), 2: m.Number(), 4: pb{1: port, 2: payload, 6: request}, 6: m.ownPacket})
 }
 
 func (m *meshtastic) fromHost(p pb) {
@@ -194,9 +197,10 @@ func (m *meshtastic) fromHost(p pb) {
 		return
 	}
 	m.hostIDs = append(m.hostIDs[max(0, len(m.hostIDs)-19):], id)
-	if p.fixed(2) == m.number() {
+	if p.fixed(2) == m.Number() {
 		m.queueStatus(0, id)
-		if data.int(1) == 6 && !m.config.Managed {
+		m.unprocessed++
+		if data.int(1) == 6 && m.unprocessed <= 4 && m.obeysHost() {
 			m.admin(id, data.sub(2))
 		}
 		return
@@ -209,7 +213,7 @@ func (m *meshtastic) fromHost(p pb) {
 		m.nextText = m.now() + 2*time.Second
 	}
 	data[9] = 0
-	p[1] = m.number()
+	p[1] = m.Number()
 	p[4] = string(data.encode())
 	p[15] = p[9]
 	result := m.transmit(p, air.Packet{})
@@ -230,36 +234,19 @@ func (m *meshtastic) fromHost(p pb) {
 	}
 }
 
-func (m *meshtastic) admin(id uint32, request pb) {
-	if request.int(5) == 5 {
-		m.answer(id, 6, pb{6: pb{6: m.lora}, 101: "passkey!"})
-		return
-	}
-	m.answer(id, 5, pb{3: 0})
-	if config := request.sub(34); config[6] != nil {
-		m.lora = config.sub(6)
-		if m.lora.int(9) == 0 {
-			m.dropQueue()
-		}
-		if strings.HasPrefix(m.config.Firmware, "2.3") {
-			m.air.channel.After(5*time.Second, m.reboot)
-		}
-	}
-}
-
 // Settings returns the encoded LoRa settings of a Meshtastic device.
 func (d *Device) Settings() (b []byte) {
-	d.air.do(func() { b = d.firmware.(*meshtastic).lora.encode() })
+	d.air.do(func() { b = d.firmware.(*meshtastic).stored["lora"].encode() })
 	return b
 }
 
 // SetTransmit switches the transmitter of a Meshtastic device, as from a phone.
 func (d *Device) SetTransmit(on bool) {
-	d.air.do(func() { d.firmware.(*meshtastic).lora[9] = int64(bit(on)) })
+	d.air.do(func() { d.firmware.(*meshtastic).stored["lora"][9] = int64(bit(on)) })
 }
 
 // Silent reports whether a Meshtastic device has its transmitter off and its last frame has ended.
 func (d *Device) Silent() (silent bool) {
-	d.air.do(func() { silent = d.firmware.(*meshtastic).lora.int(9) == 0 && d.radio.Idle() })
+	d.air.do(func() { silent = d.firmware.(*meshtastic).stored["lora"].int(9) == 0 && d.radio.Idle() })
 	return silent
 }
