@@ -23,6 +23,7 @@ type driver interface {
 // A packet is a frame of the broadcast link, or a plain text.
 type packet struct {
 	data    []byte
+	urgent  bool
 	text    bool
 	channel int // of a text
 	tries   int
@@ -36,9 +37,12 @@ type device struct {
 	defers              bool          // the device holds frames back while it hears a carrier
 	region              air.Region
 	share               float64 // of the region's duty cycle that the node may use
+	overTCP             bool
 
 	firmware, preset string
-	channels         []string // by index; empty if disabled
+	tuning           Tuning
+	directText       time.Time // when a direct message last came for the device
+	channels         []string  // by index; empty if disabled
 	rssi             int
 	snr              float64
 	damaged          uint64
@@ -50,6 +54,11 @@ type device struct {
 	busyUntil  time.Time // it takes no frame before
 	spentUntil time.Time // by its own count the duty cycle is used up
 	lowUntil   time.Time // or nearly so
+
+	urgentOnlyUntil time.Time // other frames wait until then
+
+	findings []Finding // the most serious first
+	auditing bool      // Modem.Audit waits for new findings
 
 	silent     bool   // wanted by the operator
 	autonomous bool   // it may transmit by itself
@@ -63,6 +72,7 @@ type device struct {
 
 func newDriver(c Config, d *device) driver {
 	*d = device{frameSize: c.FrameSize, region: c.region(), share: 1, silent: c.Silent, muted: c.State.Muted}
+	d.overTCP = c.Device != "" && !isPath(c.Device)
 	switch c.Kind {
 	case Meshtastic:
 		return newMeshtastic(c, d)

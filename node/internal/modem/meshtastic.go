@@ -3,7 +3,6 @@ package modem
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -21,13 +20,16 @@ const (
 	signatureSize = 66
 	minUnsigned   = 166
 
+	// priorityUrgent is the highest. Texts that the device relays have 100, and acknowledgements 120.
+	priorityUrgent = 127
+
 	errorDutyCycle, errorRateLimit = 9, 38
 
 	meshtasticPoll   = time.Minute
 	meshtasticAnswer = 5 * time.Second // also enough for a boot
 	meshtasticTries  = 5
 	queueAnswer      = 2 * time.Second // the device keeps only two answers, so ours may never come
-	maxDeviceQueue   = 3               // an urgent frame cannot overtake these
+	maxDeviceQueue   = 3               // packets of any origin, behind which only urgent frames are added
 	textPause        = 2500 * time.Millisecond
 )
 
@@ -52,6 +54,8 @@ type meshtasticSession struct {
 	lastByte time.Time
 
 	settings   meshtasticSettings
+	progress   auditProgress
+	begun      bool // the start of a reading has arrived; a restart can garble it
 	complete   bool // all settings have arrived
 	poll       time.Time
 	unanswered int
@@ -62,8 +66,9 @@ type meshtasticSession struct {
 	switching  bool // and the result has not been read back
 
 	last     packet
-	lastID   uint32 // 0 once it was refused
-	pause    time.Time
+	lastID   uint32    // 0 once it was refused
+	pause    time.Time // after a refusal
+	nextText time.Time // the device limits the rate of texts
 	askQueue time.Time // zero unless the device's queue is too long
 }
 
@@ -77,6 +82,7 @@ func newMeshtastic(c Config, d *device) *meshtastic {
 // start wakes the device, and ends a half message that it may be reading.
 func (m *meshtastic) start(now time.Time) {
 	m.meshtasticSession = meshtasticSession{poll: now.Add(100 * time.Millisecond)}
+	m.settings.sections = map[section]message{}
 	m.up, m.autonomous = false, true
 	m.out = append(m.out, bytes.Repeat([]byte{streamMagic[1]}, 32)...)
 }
@@ -96,6 +102,7 @@ func (m *meshtastic) tick(now time.Time) (time.Time, error) {
 	}
 	if m.complete {
 		m.switchTransmitter(now)
+		m.advanceAudit(now)
 	}
 	if !now.Before(m.poll) {
 		if m.unanswered >= meshtasticTries {
@@ -104,6 +111,9 @@ func (m *meshtastic) tick(now time.Time) (time.Time, error) {
 		m.askSettings(now)
 	}
 	next := m.poll
+	if m.progress.due.After(now) {
+		next = earlier(next, m.progress.due)
+	}
 	if !m.askQueue.IsZero() && !now.Before(m.askQueue) {
 		m.heartbeat()
 		m.askQueue = time.Time{}
@@ -120,7 +130,7 @@ func (m *meshtastic) tick(now time.Time) (time.Time, error) {
 // askSettings keeps the session alive, and notices what was changed from a phone. A device
 // that ignores the short question is managed remotely, or has restarted and forgotten us.
 func (m *meshtastic) askSettings(now time.Time) {
-	if m.up && m.unanswered == 0 {
+	if (m.up || m.switching) && m.unanswered == 0 && m.progress.phase != readingSettings {
 		m.heartbeat()
 		m.request = m.admin(message{}.withUint(adminGetConfig, configTypeLoRa))
 	} else {
@@ -133,7 +143,7 @@ func (m *meshtastic) askSettings(now time.Time) {
 // admin addresses the device itself, so nothing is transmitted.
 func (m *meshtastic) admin(request message) (id uint32) {
 	id = newPacketID()
-	m.write(meshPacket(m.settings.node, id, 0, 0, appData(portAdmin, request).withUint(dataWantResponse, 1)))
+	m.write(meshPacket(m.settings.node, id, 0, 0, 0, appData(portAdmin, request).withUint(dataWantResponse, 1)))
 	return id
 }
 
@@ -142,7 +152,7 @@ func (m *meshtastic) admin(request message) (id uint32) {
 func (m *meshtastic) switchTransmitter(now time.Time) {
 	s, on := &m.settings, !m.silent
 	switch {
-	case m.switching:
+	case m.switching, s.locked():
 		return
 	case on && m.muted != s.node:
 		if m.up && !s.transmits() {
@@ -157,11 +167,11 @@ func (m *meshtastic) switchTransmitter(now time.Time) {
 	case on == m.switchedOn && now.Sub(m.switched) < meshtasticPoll: // it has refused
 		return
 	}
-	lora := s.lora.without(loraTransmit)
+	lora := s.lora().without(loraTransmit)
 	if on {
 		lora = lora.withUint(loraTransmit, 1)
 	}
-	m.admin(message{}.withBytes(adminSetConfig, message{}.withBytes(configLoRa, lora)).withBytes(adminPasskey, m.passkey))
+	m.admin(sectionLoRa.request(lora).withBytes(adminPasskey, m.passkey))
 	m.muted = s.node
 	m.switched = now
 	m.switchedOn = on
@@ -194,21 +204,23 @@ func (m *meshtastic) handle(now time.Time, msg message) {
 			m.receive(now, body)
 		case fromMyInfo:
 			m.settings.node = body.uint(nodeNumber)
+			m.settings.edition = body.uint(myEdition)
+			m.begun = true
 		case fromNodeInfo:
 			m.names.learn(body.uint(nodeNumber), body.bytes(nodeUser))
-			if body.uint(nodeNumber) == m.settings.node {
-				m.settings.amateur = body.bytes(nodeUser).uint(userLicensed) != 0
-			}
+			m.settings.setNode(body)
 		case fromMetadata:
-			m.setFirmware(printable(body.bytes(metadataFirmware), maxName))
+			m.firmware = printable(body.bytes(metadataFirmware), maxName)
+			m.settings.setVersion(m.firmware)
+			m.signs = m.settings.since(2, 8, 0)
 		case fromChannel:
 			m.settings.setChannel(body)
 		case fromConfig:
-			m.settings.setConfig(body)
+			m.settings.setSections(adminSetConfig, body)
+		case fromModule:
+			m.settings.setSections(adminSetModule, body)
 		case fromComplete:
-			if msg.uint(field) == configWithoutNodes && m.settings.node != 0 && m.settings.lora != nil {
-				m.answered(now)
-			}
+			m.readingComplete(now, msg.uint(field))
 		case fromRebooted: // opening the port again could restart it once more
 			m.start(now)
 		case fromQueue:
@@ -217,12 +229,6 @@ func (m *meshtastic) handle(now time.Time, msg message) {
 			m.notice(now, body)
 		}
 	}
-}
-
-func (m *meshtastic) setFirmware(version string) {
-	var major, minor int
-	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
-	m.firmware, m.signs = version, err != nil || major > 2 || major == 2 && minor >= 8
 }
 
 func (m *meshtastic) answered(now time.Time) {
@@ -243,12 +249,15 @@ func (m *meshtastic) review() {
 	m.access = 8 * m.lora.Slot()
 	wanted := cmp.Or(m.wantChannel, s.defaultChannel())
 	m.channel = findChannel(m.channels, wanted)
-	m.problem = s.problem(m.silent)
-	if m.problem == nil && m.channel < 0 {
-		m.problem = noChannel(wanted)
+	m.tuning = s.tuning()
+	in := inspection{meshtasticSettings: s, carrier: m.channel, wanted: wanted, hops: m.hops, configured: m.configured, silent: m.silent, overTCP: m.overTCP}
+	m.findings = in.run()
+	m.problem = nil
+	if len(m.findings) > 0 && m.findings[0].Level == Fatal {
+		m.problem = new(m.findings[0].Problem)
 	}
-	m.warnings = append(s.warnings(m.channel, m.hops), dwellWarning(m.region, m.lora)...)
-	m.up, m.autonomous = m.problem == nil, s.transmits()
+	m.warnings = dwellWarning(m.region, m.lora)
+	m.up, m.autonomous = m.problem == nil, s.transmits() || s.locked()
 }
 
 func (m *meshtastic) receive(now time.Time, p message) {
@@ -262,6 +271,8 @@ func (m *meshtastic) receive(now time.Time, p message) {
 		m.fromDevice(now, port, data.uint(dataRequest), payload)
 	case port == portNodeInfo:
 		m.names.learn(from, payload)
+	case port == portText && p.uint(packetTo) == m.settings.node:
+		m.directText = now
 	case p.uint(packetTo) != everybody || channel >= uint32(len(m.channels)):
 	case port == portText:
 		if body := printable(payload, maxMessage); body != "" {
@@ -283,9 +294,11 @@ func (m *meshtastic) receive(now time.Time, p message) {
 func (m *meshtastic) fromDevice(now time.Time, port, request uint32, payload message) {
 	switch {
 	case port == portAdmin && request == m.request && request != 0:
-		m.settings.setConfig(payload.bytes(adminConfig))
+		m.settings.setSections(adminSetConfig, payload.bytes(adminConfig))
 		m.passkey = payload.bytes(adminPasskey)
 		m.answered(now)
+	case port == portRouting && request == m.progress.pending:
+		m.progress.pending = 0
 	case port == portRouting && request == m.lastID:
 		m.refusal(now, payload.uint(routingError))
 	case port == portTelemetry && payload.bytes(telemetryDevice) != nil:
@@ -325,10 +338,10 @@ func (m *meshtastic) queueStatus(now time.Time, q message) {
 	if result := q.uint(queueResult); q.uint(queuePacket) == m.lastID && (free == 0 || result == errorDutyCycle || result == errorRateLimit) {
 		m.refusal(now, result)
 	}
-	m.busyUntil = m.pause
+	m.busyUntil, m.urgentOnlyUntil = m.pause, m.nextText
 	if free+maxDeviceQueue <= q.uint(queueSize) {
 		m.askQueue = now.Add(max(m.airtime(m.frameSize)/2, 200*time.Millisecond))
-		m.busyUntil = later(m.pause, m.askQueue.Add(queueAnswer))
+		m.urgentOnlyUntil = later(m.nextText, m.askQueue.Add(queueAnswer))
 	}
 }
 
@@ -339,15 +352,20 @@ func (m *meshtastic) transmit(now time.Time, p packet) {
 	if p.text { // no node relays it, so it travels as far as a phone's would
 		data = appData(portText, p.data)
 		channel = p.channel
-		hops = int(min(m.settings.lora.uint(loraHops), 7))
-		m.pause = now.Add(textPause)
+		hops = int(min(m.settings.lora().uint(loraHops), 7))
+		m.nextText = now.Add(textPause)
+		m.urgentOnlyUntil = m.nextText
 	} else if n := m.padding(len(p.data)); n > 0 {
 		data = appData(portPadded, append(bytes.Clone(p.data), bytes.Repeat([]byte{byte(n)}, n)...))
+	}
+	priority := 0 // the device chooses
+	if p.urgent {
+		priority = priorityUrgent
 	}
 	m.last = p
 	m.lastID = newPacketID()
 	m.busyUntil = later(m.pause, now.Add(queueAnswer))
-	m.write(meshPacket(everybody, m.lastID, channel, hops, data))
+	m.write(meshPacket(everybody, m.lastID, channel, hops, priority, data))
 }
 
 // padding returns the bytes that leave no room for a signature, if they cost less than it.

@@ -22,19 +22,21 @@ const (
 	fromConfig   = 5
 	fromComplete = 7
 	fromRebooted = 8
+	fromModule   = 9
 	fromChannel  = 10
 	fromQueue    = 11
 	fromMetadata = 13
 	fromNotice   = 16
 
-	packetFrom    = 1
-	packetTo      = 2
-	packetChannel = 3
-	packetData    = 4
-	packetID      = 6
-	packetSNR     = 8
-	packetHops    = 9
-	packetRSSI    = 12
+	packetFrom     = 1
+	packetTo       = 2
+	packetChannel  = 3
+	packetData     = 4
+	packetID       = 6
+	packetSNR      = 8
+	packetHops     = 9
+	packetPriority = 11
+	packetRSSI     = 12
 
 	dataPort         = 1
 	dataPayload      = 2
@@ -49,27 +51,35 @@ const (
 	channelSettings           = 2
 	channelRole               = 3
 	settingsKey, settingsName = 2, 3
+	settingsModules           = 7
 
-	configDevice      = 1
-	configLoRa        = 6
-	deviceRebroadcast = 6
+	configLoRa = 6
 
 	loraUsePreset  = 1
 	loraPreset     = 2
 	loraBandwidth  = 3
 	loraSF         = 4
 	loraCodingRate = 5
+	loraOffset     = 6
 	loraRegion     = 7
 	loraHops       = 8
 	loraTransmit   = 9
+	loraPower      = 10
+	loraSlot       = 11
+	loraFrequency  = 14
 
-	adminGetConfig = 5
-	adminConfig    = 6
-	adminSetConfig = 34
-	adminPasskey   = 101
+	adminGetConfig  = 5
+	adminConfig     = 6
+	adminSetChannel = 33
+	adminSetConfig  = 34
+	adminSetModule  = 35
+	adminUnignore   = 48
+	adminPasskey    = 101
 
 	nodeNumber                      = 1
 	nodeUser                        = 2
+	nodeIgnored                     = 11
+	myEdition                       = 14
 	userLongName                    = 2
 	userLicensed                    = 6
 	telemetryDevice, metricsAirtime = 2, 4
@@ -169,7 +179,21 @@ func (m message) withUint(field protowire.Number, v int) message {
 	if v == 0 {
 		return m
 	}
-	return protowire.AppendVarint(protowire.AppendTag(m, field, protowire.VarintType), uint64(v))
+	return m.withVarint(field, uint64(v))
+}
+
+func (m message) withVarint(field protowire.Number, v uint64) message {
+	return protowire.AppendVarint(protowire.AppendTag(m, field, protowire.VarintType), v)
+}
+
+// withValueAt returns a copy in which the field at the end of path is replaced. It creates the
+// embedded messages on the way, even for a zero.
+func (m message) withValueAt(path []protowire.Number, v int) message {
+	field := path[0]
+	if len(path) == 1 {
+		return m.without(field).withUint(field, v)
+	}
+	return m.without(field).withBytes(field, m.bytes(field).withValueAt(path[1:], v))
 }
 
 func (m message) withFixed(field protowire.Number, v uint32) message {
@@ -185,9 +209,9 @@ func appData(port int, payload []byte) message {
 }
 
 // meshPacket asks for no acknowledgement: any device that repeats a broadcast would give one.
-func meshPacket(to, id uint32, channel, hops int, data message) message {
+func meshPacket(to, id uint32, channel, hops, priority int, data message) message {
 	p := message{}.withFixed(packetTo, to).withUint(packetChannel, channel).withBytes(packetData, data)
-	return message{}.withBytes(toPacket, p.withFixed(packetID, id).withUint(packetHops, hops))
+	return message{}.withBytes(toPacket, p.withFixed(packetID, id).withUint(packetHops, hops).withUint(packetPriority, priority))
 }
 
 func appendStream(out []byte, m message) []byte {

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	maxQueued   = 16
+	maxQueued   = 16 // and as many urgent frames before them
 	maxReceived = 64
 )
 
@@ -46,6 +47,7 @@ type Modem struct {
 	config   Config
 	wake     chan struct{}
 	received chan arrival
+	auditMu  sync.Mutex // held during Audit
 
 	mu      sync.Mutex
 	driver  driver
@@ -120,10 +122,10 @@ func (m *Modem) Wait(size int, urgent bool) (time.Duration, Hold) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	if wait, hold := m.barred(now, m.backlog()+m.driver.airtime(size), urgent); wait > 0 {
+	if wait, hold := m.barred(now, m.backlog(urgent)+m.driver.airtime(size), urgent); wait > 0 {
 		return wait, hold
 	}
-	if wait := m.busy(now) + m.backlog(); wait > 0 {
+	if wait := m.busy(now, urgent) + m.backlog(urgent); wait > 0 {
 		return wait, HoldBusy
 	}
 	return 0, ""
@@ -147,12 +149,24 @@ func (m *Modem) barred(now time.Time, cost time.Duration, urgent bool) (time.Dur
 	return wait, HoldDuty
 }
 
-func (m *Modem) busy(now time.Time) time.Duration {
-	return max(0, m.pacer.free.Sub(now), m.device.busyUntil.Sub(now))
+func (m *Modem) busy(now time.Time, urgent bool) time.Duration {
+	wait := max(0, m.pacer.free.Sub(now), m.device.busyUntil.Sub(now))
+	if urgent {
+		return wait
+	}
+	return max(wait, m.device.urgentOnlyUntil.Sub(now))
 }
 
-func (m *Modem) backlog() (sum time.Duration) {
-	for _, p := range m.queue {
+// ahead returns the queued packets that go before a new one. Urgent packets are at the front.
+func (m *Modem) ahead(urgent bool) []packet {
+	if i := slices.IndexFunc(m.queue, func(p packet) bool { return !p.urgent }); urgent && i >= 0 {
+		return m.queue[:i]
+	}
+	return m.queue
+}
+
+func (m *Modem) backlog(urgent bool) (sum time.Duration) {
+	for _, p := range m.ahead(urgent) {
 		sum += m.cost(p)
 	}
 	return sum
@@ -175,13 +189,18 @@ func (m *Modem) duty() float64 {
 
 // Send queues a frame without blocking. Callers ask Wait first, so that frames stay in
 // their own queue, where urgent ones can overtake.
-func (m *Modem) Send(frame []byte) error {
+func (m *Modem) Send(frame []byte) error { return m.sendFrame(frame, false) }
+
+// SendUrgent is Send for a frame that overtakes all others, in a Meshtastic device's queue too.
+func (m *Modem) SendUrgent(frame []byte) error { return m.sendFrame(frame, true) }
+
+func (m *Modem) sendFrame(frame []byte, urgent bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(frame) == 0 || len(frame) > m.device.frameSize {
 		return fmt.Errorf("the radio takes frames of 1 to %d bytes, not %d", m.device.frameSize, len(frame))
 	}
-	return m.enqueue(packet{data: bytes.Clone(frame)})
+	return m.enqueue(packet{data: bytes.Clone(frame), urgent: urgent})
 }
 
 // SendText queues a text that everybody on a Meshtastic channel can read.
@@ -201,13 +220,13 @@ func (m *Modem) SendText(channel, text string) error {
 }
 
 func (m *Modem) enqueue(p packet) error {
-	if wait, hold := m.barred(time.Now(), m.backlog()+m.cost(p), true); wait > 0 {
+	if wait, hold := m.barred(time.Now(), m.backlog(p.urgent)+m.cost(p), true); wait > 0 {
 		return refusals[hold]
 	}
-	if len(m.queue) >= maxQueued {
+	if len(m.ahead(p.urgent)) >= maxQueued {
 		return refusals[HoldBusy]
 	}
-	m.queue = append(m.queue, p)
+	m.queue = slices.Insert(m.queue, len(m.ahead(p.urgent)), p)
 	m.poke()
 	return nil
 }

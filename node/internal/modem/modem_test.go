@@ -27,7 +27,7 @@ func TestFramesArriveOnceInTheComputedAirtime(t *testing.T) {
 		}
 		pass(time.Hour) // devices forget a host that says nothing
 		mustCarry(t, a, b, []byte("later"))
-		if s := b.Status(); s.Received != 4 || s.Damaged+s.Reopened+a.Status().Received != 0 || len(s.Warnings) != 0 {
+		if s := b.Status(); s.Received != 4 || s.Damaged+s.Reopened+a.Status().Received != 0 || len(s.Warnings)+len(b.serious()) != 0 {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -74,7 +74,7 @@ func TestABurstDoesNotOverflowTheDevice(t *testing.T) {
 		sent := 0
 		for ; a.Send(pattern(200, sent)) == nil; sent++ {
 		}
-		if _, hold := a.Wait(1, true); hold != HoldBusy || sent < maxQueued || sent > maxQueued+2 {
+		if _, hold := a.Wait(1, false); hold != HoldBusy || sent < maxQueued || sent > maxQueued+2 {
 			t.Errorf("took %d frames, then said %q", sent, hold)
 		}
 		sent += a.saturate(150*time.Second, false)

@@ -76,6 +76,9 @@ func (s *station) heard(frame []byte) bool {
 
 func (s *station) reports(code string) bool {
 	st := s.Status()
+	for _, f := range st.Findings {
+		st.Warnings = append(st.Warnings, f.Problem)
+	}
 	return st.Problem != nil && st.Problem.Code == code || slices.ContainsFunc(st.Warnings, func(p Problem) bool { return p.Code == code })
 }
 
@@ -98,7 +101,7 @@ func (s *station) saturate(d time.Duration, urgent bool) (n int) {
 	for end := time.Now().Add(d); time.Until(end) > 0; {
 		if wait, _ := s.Wait(200, urgent); wait > 0 {
 			time.Sleep(min(wait, time.Until(end)))
-		} else if s.Send(pattern(200, n)) == nil {
+		} else if s.sendFrame(pattern(200, n), urgent) == nil {
 			n++
 		}
 	}

@@ -1,6 +1,7 @@
 package modem
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,12 +21,19 @@ const (
 	rnodeCodingRate = 0x05
 	rnodeState      = 0x06
 	rnodeDetect     = 0x08
+	rnodeImplicit   = 0x09
+	rnodeShortLimit = 0x0B
 	rnodeHourLimit  = 0x0C
+	rnodeRawMode    = 0x0E
 	rnodeReady      = 0x0F
 	rnodeRSSI       = 0x23
 	rnodeSNR        = 0x24
+	rnodeBluetooth  = 0x46
 	rnodeVersion    = 0x50
+	rnodeReadEEPROM = 0x51
+	rnodeLeaveTNC   = 0x54
 	rnodeReset      = 0x55
+	rnodeWiFi       = 0x6A
 	rnodeError      = 0x90
 )
 
@@ -70,9 +78,13 @@ type rnode struct {
 	settings []rnodeSetting
 	period   time.Duration // of polls
 
+	overBluetooth bool
+
 	in       splitter
 	detected bool
+	wasOff   bool           // the radio was seen off since it was detected
 	echoed   map[byte]int64 // nil until the settings are sent
+	running  map[byte]int64 // as read back with the radio on
 	poll     time.Time
 	deadline time.Time
 	askReady time.Time // zero unless the queue may be full
@@ -92,7 +104,8 @@ func newRNode(c Config, d *device) *rnode {
 		{"spreading factor", rnodeSF, 1, int64(l.SF), 0, 0},
 		{"coding rate", rnodeCodingRate, 1, int64(l.CodingRate), 0, 0},
 	}}
-	if c.Open == nil && !isPath(c.Device) {
+	r.overBluetooth = strings.Contains(c.Device, "rfcomm")
+	if d.overTCP {
 		r.period = rnodeRetry // over Wi-Fi the device drops an idle client within seconds
 	}
 	return r
@@ -103,6 +116,7 @@ func (r *rnode) start(now time.Time) {
 	r.up = false
 	r.detected = false
 	r.echoed = nil
+	r.running = map[byte]int64{}
 	r.poll = now.Add(bootTime)
 	r.deadline = now.Add(bootTime + 5*rnodeRetry)
 	r.askReady = time.Time{}
@@ -113,10 +127,14 @@ func (r *rnode) tick(now time.Time) (time.Time, error) {
 	case now.Before(r.poll):
 	case !now.Before(r.deadline):
 		return now, noAnswer("an RNode")
-	case r.up: // a device that has reset itself says that its radio is off
-		r.out, r.poll = appendKISS(r.out, rnodeState, 0xFF), now.Add(r.period)
+	case r.up:
+		r.askRunning()
+		r.poll = now.Add(r.period)
 	default:
-		r.out, r.poll = appendKISS(appendKISS(r.out, rnodeDetect, 0x73), rnodeVersion, 0), now.Add(rnodeRetry)
+		r.out = appendKISS(r.out, rnodeDetect, 0x73)
+		r.out = appendKISS(r.out, rnodeState, 0xFF)
+		r.out = appendKISS(r.out, rnodeVersion, 0)
+		r.poll = now.Add(rnodeRetry)
 	}
 	if r.askReady.After(now) {
 		return earlier(r.poll, r.askReady), nil
@@ -135,6 +153,8 @@ func (r *rnode) input(now time.Time, b []byte) error {
 		case f[0] == rnodeData:
 			r.frames = append(r.frames, f[1:])
 			r.noise = 0
+		case f[0] == rnodeReadEEPROM && len(f) > eepromSize:
+			r.inspect(f[1:])
 		case len(f) <= 5:
 			var value int64
 			for _, c := range f[1:] {
@@ -152,6 +172,9 @@ func (r *rnode) report(now time.Time, command byte, value int64) error {
 	switch command {
 	case rnodeDetect:
 		r.detected = value == 0x46
+		if !r.up {
+			r.echoed, r.wasOff = nil, false
+		}
 	case rnodeVersion:
 		if r.detected && !r.up {
 			return r.configure(value)
@@ -175,7 +198,9 @@ func (r *rnode) report(now time.Time, command byte, value int64) error {
 		}
 		r.awaitReady(now.Add(time.Second)) // its queue is full
 	default:
-		if r.echoed != nil {
+		if r.up {
+			r.checkRunning(now, command, value)
+		} else if r.echoed != nil {
 			r.echoed[command] = value
 		}
 	}
@@ -188,18 +213,25 @@ func (r *rnode) configure(version int64) error {
 		return &Problem{"firmware", "RNode firmware " + r.firmware + " is too old", "Update it to 1.52 or later with rnodeconf."}
 	}
 	r.echoed = map[byte]int64{}
+	if !r.wasOff { // in TNC mode, settings are echoed at once but applied only when the radio is switched on
+		r.out = appendKISS(r.out, rnodeState, 0)
+	}
 	for _, s := range r.settings {
 		r.out = appendKISS(r.out, s.command, binary.BigEndian.AppendUint32(nil, uint32(s.value))[4-s.size:]...)
 	}
 	// The node keeps the duty cycle. A limit in the device would hold frames back, and
 	// could release them during radio silence.
-	r.out = appendKISS(appendKISS(r.out, rnodeHourLimit, 0, 0), rnodeState, 1)
+	r.out = appendKISS(appendKISS(r.out, rnodeShortLimit, 0, 0), rnodeHourLimit, 0, 0)
+	// Another program may have left these on. Both change the format on the air.
+	r.out = appendKISS(appendKISS(r.out, rnodeRawMode, 0), rnodeImplicit, 0)
+	r.out = appendKISS(appendKISS(r.out, rnodeReadEEPROM, 0), rnodeState, 1)
 	return nil
 }
 
 func (r *rnode) radioState(now time.Time, on bool) error {
 	switch {
-	case r.echoed == nil:
+	case r.echoed == nil || !r.wasOff:
+		r.wasOff = !on
 		return nil
 	case !on && r.up:
 		r.start(now)
@@ -219,6 +251,14 @@ func (r *rnode) radioState(now time.Time, on bool) error {
 		case s.command == rnodePower && got < s.value:
 			r.warnings = append(r.warnings, Problem{"power", what, "Expect less range, or use a stronger device."})
 		}
+	}
+	power := cmp.Or(r.running[rnodePower], r.echoed[rnodePower])
+	if power > int64(r.region.PowerDBm) { // an amplifier has a minimum
+		r.warnings = append(r.warnings, Problem{"power", fmt.Sprintf("the RNode transmits with %d dBm, more than region %s allows", power, r.region.Name), "Lower --power, or use a device without an amplifier."})
+	}
+	r.tuning = Tuning{FrequencyHz: r.echoed[rnodeFrequency], PowerDBm: int(power)}
+	if !r.up {
+		r.poll = now
 	}
 	r.up = true
 	r.problem = nil

@@ -57,7 +57,9 @@ func (m *Modem) fail(err error) *Problem {
 	d.up = false
 	d.problem = p
 	d.out = nil
-	d.busyUntil = time.Time{}
+	d.busyUntil, d.urgentOnlyUntil = time.Time{}, time.Time{}
+	d.findings = slices.DeleteFunc(d.findings, func(f Finding) bool { return f.Level != Disclosure }) // those go on without the node
+	m.health.failure = p
 	d.autonomous = m.config.Kind == Meshtastic // it may run on its battery
 	if p == errDisconnected {
 		m.health.disconnected(time.Now())
@@ -86,6 +88,7 @@ func (m *Modem) serve(ctx context.Context, port io.ReadWriteCloser) error {
 	defer end(nil)
 	m.mu.Lock()
 	m.health.opened++
+	m.health.failure = nil
 	m.driver.start(time.Now())
 	m.mu.Unlock()
 	workers.Go(func() { end(m.read(port)) })
@@ -168,7 +171,7 @@ func (m *Modem) headWait(now time.Time, uncharged time.Duration) time.Duration {
 	if uncharged > 0 {
 		return wait
 	}
-	return max(wait, m.busy(now))
+	return max(wait, m.busy(now, m.queue[0].urgent))
 }
 
 // transmit hands the driver the packets for one keying, and returns their airtime.
@@ -239,10 +242,13 @@ func (m *Modem) deliver() {
 	for _, p := range d.refused {
 		m.health.sent--
 		p.tries++
-		if p.tries < maxTries && !d.silent {
-			m.queue = slices.Insert(m.queue, 0, p)
-		} else {
+		switch {
+		case p.tries >= maxTries || d.silent:
 			m.health.dropped++
+		case p.urgent:
+			m.queue = slices.Insert(m.queue, 0, p)
+		default:
+			m.queue = slices.Insert(m.queue, len(m.ahead(true)), p)
 		}
 	}
 	texts := d.texts

@@ -22,6 +22,8 @@ type Status struct {
 	Up       bool
 	Problem  *Problem // why it is not up; nil while it starts
 	Warnings []Problem
+	Findings []Finding // in the device's settings, the most serious first; Problem repeats a fatal one
+	Tuning   Tuning
 
 	Firmware, Region, Preset string
 	Channels                 []string // of a Meshtastic device
@@ -48,6 +50,7 @@ const maxNoise = 4096
 type health struct {
 	sent, received, dropped, opened uint64
 	disconnects                     [4]time.Time // the latest, oldest first
+	failure                         *Problem     // why the port is closed; nil while it is open
 	unsaved                         error
 	writing                         bool // a frame is on its way to the port
 }
@@ -65,7 +68,7 @@ func (m *Modem) Status() Status {
 	h := &m.health
 	now := time.Now()
 	return Status{
-		Up: d.up, Problem: d.problem, Warnings: m.warnings(now),
+		Up: d.up, Problem: d.problem, Warnings: m.warnings(now), Findings: slices.Clone(d.findings), Tuning: d.tuning,
 		Firmware: d.firmware, Region: d.region.Name, Preset: d.preset,
 		Channels:    slices.DeleteFunc(slices.Clone(d.channels), func(name string) bool { return name == "" }),
 		DutyPercent: m.duty(), Used: m.account.used(now), Budget: air.Budget(m.duty()), Queued: len(m.queue),
@@ -84,13 +87,15 @@ func (m *Modem) warnings(now time.Time) []Problem {
 		}
 	}
 	warn(d.silent && d.autonomous, "not-silent", "the device has not confirmed that its transmitter is off, so it may still transmit by itself",
-		"Turn off LoRa transmit in the Meshtastic app, or switch the device off.")
+		"Switch the device off. Unplugging is not enough if it has a battery.")
+	warn(now.Sub(d.directText) < time.Hour, "direct-message", "a Meshtastic user sent the device a direct message in the last hour; it looks delivered, but nobody reads it",
+		"Tell Meshtastic users to write to the bridged channel instead.")
 	warn(now.Sub(m.health.disconnects[0]) < 10*time.Minute, "unstable", "the connection was lost more than 3 times in 10 minutes",
 		"Check cable and power. Over TCP, close other apps: a device may serve only one client.")
 	warn(d.noise >= maxNoise, "noise", "the device sends data, but no valid frames",
 		"Check the baud rate and the kind of radio. A TNC must be in KISS mode.")
 	warn(d.spentUntil.After(now), "device-duty", "the device has used up its duty cycle",
-		"Messages wait. Lower its own position and telemetry rates, or set its role to CLIENT_MUTE.")
+		"Messages wait. Lower its own position and telemetry rates, or set device.rebroadcast_mode to NONE.")
 	warn(m.driver.airtime(d.frameSize) > air.Budget(m.duty())*9/10, "small-budget", "a full frame takes more airtime than an hour's budget",
 		"Choose a faster preset or a higher duty cycle.")
 	warn(m.health.unsaved != nil, "unsaved", fmt.Sprintf("the airtime account cannot be saved: %v", m.health.unsaved),

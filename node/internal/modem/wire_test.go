@@ -24,7 +24,7 @@ var (
 func TestEncodingVectors(t *testing.T) {
 	header, _ := ax25Header("n0call")
 	for want, got := range map[string][]byte{
-		"94c3001b0a1915ffffffff180122090880021204deadbeef35785634124803": appendStream(nil, meshPacket(everybody, 0x12345678, 1, 3, appData(portFrame, unhex("deadbeef")))),
+		"94c3001b0a1915ffffffff180122090880021204deadbeef35785634124803": appendStream(nil, meshPacket(everybody, 0x12345678, 1, 3, 0, appData(portFrame, unhex("deadbeef")))),
 
 		"9eaaa8a488a4e09c60868298986103f0": header,
 		"c000dbdcdbdddcc0":                 appendKISS(nil, kissData, fend, fesc, tfend),
@@ -97,7 +97,9 @@ func TestSerialRejectsEveryFlippedBit(t *testing.T) {
 func FuzzDeviceOutput(f *testing.F) {
 	f.Add(slices.Concat(settingsOf(1), heardVector, queueVector))
 	f.Add(slices.Concat(settingsOf(0x11223344), dutyVector, unhex("94c300024001")))
-	f.Add(unhex("c00846c0500152c00133d3e608c0020003d090c00311c0040bc00505c00601c02339c00061c00f00c09004c0"))
+	f.Add(unhex("c00846c00600c0500152c00133d3e608c0020003d090c00311c0040bc00505c00601c02339c00061c00f00c09004c0"))
+	f.Add(slices.Concat(appendStream(nil, message{}.withBytes(fromModule, unhex("0a0408015001"))), settingsOf(1)))
+	f.Add(append(unhex("c00846c00600c0500152c0"), appendKISS(nil, rnodeReadEEPROM, bytes.Repeat([]byte{eepromOn}, eepromSize)...)...))
 	f.Add(unhex("c0009eaaa8a488a4e09c60868298986103f0dbdcc0"))
 	f.Add([]byte("\x00\x0c123456789\x6e\x90\x00"))
 	f.Fuzz(func(t *testing.T, stream []byte) {
@@ -107,6 +109,9 @@ func FuzzDeviceOutput(f *testing.F) {
 				t.Errorf("%s: frames depend on the size of reads", kind)
 			}
 			now := time.Now().Add(meshtasticAnswer)
+			if a, ok := m.driver.(auditor); ok {
+				a.audit(now, m.device.findings)
+			}
 			if next, err := m.driver.tick(now); err == nil && !next.After(now) {
 				t.Errorf("%s would spin", kind)
 			}
