@@ -35,7 +35,7 @@ type RadioSettings struct {
 // A Radio is a packet radio with its present state.
 type Radio struct {
 	RadioSettings
-	Up    bool   `json:"up"`    // the device answers
+	Up    bool   `json:"up"`    // the device answers, and its settings let it carry frames
 	State string `json:"state"` // ready, down, silent, off-hours or budget-spent
 
 	RateBps    uint64         `json:"rate_bps"`
@@ -50,10 +50,22 @@ type Radio struct {
 	Damaged  uint64 `json:"damaged"`
 	Dropped  uint64 `json:"dropped"`
 
+	Warning string `json:"warning,omitempty"` // the code of the status warning about its disclosures
+
 	// For the operator only:
 	Firmware       string         `json:"firmware,omitempty"`
 	DeviceChannels []string       `json:"device_channels,omitempty"`
 	Problems       []RadioProblem `json:"problems,omitempty"`
+	Tuning         RadioTuning    `json:"tuning,omitzero"`
+}
+
+// A RadioTuning says where and how a LoRa device transmits. Zero values are unknown.
+type RadioTuning struct {
+	FrequencyHz int64  `json:"frequency_hz,omitempty"`
+	Slot        int    `json:"slot,omitempty"` // Meshtastic's frequency slot, from 1 to Slots
+	Slots       int    `json:"slots,omitempty"`
+	Preset      string `json:"preset,omitempty"`
+	PowerDBm    int    `json:"power_dbm,omitempty"` // the hardware may give less
 }
 
 // A RadioProblem is a driver's diagnosis.
@@ -62,6 +74,30 @@ type RadioProblem struct {
 	Message string `json:"message"`
 	Hint    string `json:"hint"`
 	Fatal   bool   `json:"fatal"` // the radio cannot be used
+
+	Disclosure bool `json:"disclosure,omitempty"` // the device reveals something to outsiders
+}
+
+// A RadioAuditRequest is the body of POST /v1/radios/{name}/audit.
+type RadioAuditRequest struct {
+	Fix []string `json:"fix,omitempty"` // the settings that get their safe values
+}
+
+// A RadioAudit describes a device's own settings, after any changes.
+type RadioAudit struct {
+	Radio    Radio          `json:"radio"`
+	Findings []RadioFinding `json:"findings"` // the most serious first
+	Changed  []string       `json:"changed"`  // the settings that the device has confirmed
+}
+
+// A RadioFinding is a setting of a device and its consequence.
+type RadioFinding struct {
+	Level   string `json:"level"` // fatal, disclosure, warning or note
+	Code    string `json:"code"`
+	Setting string `json:"setting"`
+	Message string `json:"message"`
+	Hint    string `json:"hint,omitempty"`
+	Safe    string `json:"safe,omitempty"` // the value that the node can set
 }
 
 // Radios answers GET /v1/radios.

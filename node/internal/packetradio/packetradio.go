@@ -101,7 +101,7 @@ func (s *Service) start(r *radio) {
 		err := s.d.Serve(ctx, mesh.ChannelConfig{
 			Name: r.Name, Medium: r.modem, FrameSize: link.FrameSize, Overhead: link.Overhead, RateBps: link.RateBps, Gate: r.wait,
 			Packet: &mesh.PacketRadio{
-				Airtime: r.modem.Airtime, DutyPerMille: r.dutyPerMille, Kinds: r.kinds(), Files: s.files.list, Known: s.met.chains,
+				Airtime: r.modem.Airtime, SendUrgent: r.modem.SendUrgent, DutyPerMille: r.dutyPerMille, Kinds: r.kinds(), Files: s.files.list, Known: s.met.chains,
 				State: load[[]byte](s.storage, r.Name+linkExt), Save: func(state []byte) { s.storage.cache(r.Name+linkExt, state) },
 			},
 		})
@@ -180,6 +180,7 @@ func (s *Service) Overview() (list []wire.Radio) {
 		r.Firmware = ""
 		r.DeviceChannels = nil
 		r.Problems = nil
+		r.Tuning = wire.RadioTuning{}
 		list = append(list, r)
 	}
 	return list

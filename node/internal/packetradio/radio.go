@@ -84,11 +84,8 @@ func (r *radio) view(c mesh.ChannelStatus) wire.Radio {
 	}
 	maps.Copy(v.Waiting, c.Waiting)
 	maps.DeleteFunc(v.Waiting, func(_ string, n int) bool { return n == 0 })
-	if p := st.Problem; p != nil {
-		v.Problems = append(v.Problems, wire.RadioProblem{Code: p.Code, Message: p.What, Hint: p.Fix, Fatal: true})
-	}
-	for _, p := range st.Warnings {
-		v.Problems = append(v.Problems, wire.RadioProblem{Code: p.Code, Message: p.What, Hint: p.Fix})
-	}
+	v.Problems, v.Warning = problems(r.Name, st), statusWarning(st.Findings)
+	t := st.Tuning
+	v.Tuning = wire.RadioTuning{FrequencyHz: t.FrequencyHz, Slot: t.Slot, Slots: t.Slots, Preset: st.Preset, PowerDBm: t.PowerDBm}
 	return v
 }

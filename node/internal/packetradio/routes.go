@@ -32,6 +32,18 @@ func Routes(s *Service) (t httpd.Table) {
 		Summary: "Change a packet radio", Request: wire.RadioSettings{}, Response: wire.Radio{},
 		Text: "Replaces the radio's settings, and responds as `POST /v1/radios`.",
 	})
+	t.Handle("POST /v1/radios/{name}/audit", httpd.Operator, httpd.JSON(func(r *httpd.Request) (any, error) {
+		var in wire.RadioAuditRequest
+		if err := r.Decode(&in); err != nil {
+			return nil, err
+		}
+		return s.Audit(r.Context(), r.PathValue("name"), in.Fix)
+	})).Describe(httpd.Doc{
+		Summary: "Audit a radio's device", Request: wire.RadioAuditRequest{}, Response: wire.RadioAudit{},
+		Text: "Reads the settings of a Meshtastic device or an RNode, and returns `findings`. Each `setting` that is named in `fix` and has a " +
+			"`safe` value is set to it; `changed` lists those that the device confirmed. This can take a minute. Another kind of " +
+			"radio, a device that does not answer, or a second audit at the same time is `409 wrong_state`.",
+	})
 	t.Handle("DELETE /v1/radios/{name}", httpd.Operator, httpd.JSON(func(r *httpd.Request) (any, error) { return nil, s.Remove(r.PathValue("name")) })).Describe(httpd.Doc{
 		Summary: "Remove a packet radio",
 	})

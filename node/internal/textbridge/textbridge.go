@@ -222,7 +222,7 @@ func (s *Service) Start(ctx context.Context, as identity.UserID, channel string)
 		case running:
 			return s.add(ctx, b, user, room)
 		case noRadio:
-			return wire.RadioBridge{}, &chat.Plain{Is: chat.ErrState, Text: "no Meshtastic radio of this node has that channel; add it in the Meshtastic app, and see outrider radio list"}
+			return wire.RadioBridge{}, &chat.Plain{Is: chat.ErrState, Text: "no Meshtastic radio of this node has that channel; unplug and restart the device, add the channel in the Meshtastic app, and see outrider radio list"}
 		}
 		refusal.Text = "you are not in the room of that channel; ask an admin to add you to its security group"
 	}

@@ -38,7 +38,7 @@ whenever it is plugged in. Messages are encrypted, which amateur bands forbid.`,
 	for _, k := range kinds {
 		add.AddCommand(addCmd(a, k))
 	}
-	c.AddCommand(add, listCmd(a), setCmd(a), removeCmd(a), bridgeCmd(a))
+	c.AddCommand(add, listCmd(a), auditCmd(a), setCmd(a), removeCmd(a), bridgeCmd(a))
 	return c
 }
 
@@ -134,6 +134,7 @@ func store(ctx context.Context, a *cli.App, method, path string, in wire.RadioSe
 	}
 	return answer(a, r, func() {
 		a.Printf("radio %s at %s: %s\n", cli.Clean(r.Name), cli.Clean(r.Device), cli.Clean(r.State))
+		showTuning(a, r)
 		showProblems(a, r)
 		if !r.Up {
 			a.Printf("The settings are stored, and the node keeps trying.\n")
@@ -154,6 +155,9 @@ func answer(a *cli.App, v any, show func()) error {
 
 func showProblems(a *cli.App, r wire.Radio) {
 	for _, p := range r.Problems {
+		if p.Disclosure {
+			p.Message = "DISCLOSURE: " + p.Message
+		}
 		a.Printf("%s: %s\n  %s\n", cli.Clean(r.Name), cli.Clean(p.Message), cli.Clean(p.Hint))
 	}
 }
@@ -183,6 +187,7 @@ func listCmd(a *cli.App) *cobra.Command {
 				}
 				a.TableOr("no radios; see outrider radio add --help", []string{"NAME", "STATE", "NODES", "AIRTIME", "WAITING", "HOURS", "CLASSES", "DEVICE"}, rows)
 				for _, r := range list.Radios {
+					showTuning(a, r)
 					showProblems(a, r)
 				}
 			})
