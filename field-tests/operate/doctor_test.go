@@ -270,7 +270,7 @@ func turnedAway(id string, version uint16) func(t *testing.T) {
 var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-unsynchronised", "memory-low", "page-certificate-expired", "page-certificate-address", "page-silent",
 	"atak-silent", "position-silent", "peers-silent", "swap-open", "ffmpeg-unconfined", "flash-unencrypted",
 	"channel-full", "channel-jammed", "channel-unmeasured", "channel-unfit-for-speech", "path-saturated", "routed-frames-lost", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "multicast-lost", "subnet-broadcast-lost", "broadcast-lost", "dials-failing", "mtu-black-hole",
-	"radio-down", "radio-setup", "radio-budget", "radio-garbled", "radio-alone", "radio-silence", "radio-silence-unsure", // node/doctor/packetradio_test.go, field-tests/radios
+	"radio-down", "radio-discloses", "radio-setup", "radio-budget", "radio-garbled", "radio-alone", "radio-silence", "radio-silence-unsure", // node/doctor/packetradio_test.go, field-tests/radios
 	"core-pin", "core-gateway", "core-service", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"files-wait-disk", "files-wait-limit", "files-wait-elsewhere", "file-failed", // their warnings: node/filewaits_test.go
 	"storage-lock-missing",        // field-tests/capture TestPolicyRequiresALock

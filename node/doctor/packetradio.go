@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,14 +32,17 @@ func checkPacketRadios(_ context.Context, e Env) (out []Finding) {
 func checkPacketRadio(r wire.Radio) (out []Finding) {
 	for _, p := range r.Problems {
 		words := []string{"radio", r.Name, "problem", clause(p.Message), "fix", clause(p.Hint)}
-		if p.Fatal {
+		switch {
+		case p.Fatal:
 			out = append(out, found("radio-down", words...))
-		} else {
+		case p.Disclosure:
+			out = append(out, found("radio-discloses", words...))
+		default:
 			out = append(out, found("radio-setup", words...))
 		}
 	}
 	switch {
-	case !r.Up && len(out) == 0:
+	case !r.Up && !slices.ContainsFunc(r.Problems, func(p wire.RadioProblem) bool { return p.Fatal }):
 		out = append(out, found("radio-down", "radio", r.Name, "problem", "it has not answered yet", "fix", "Check its power and cable"))
 	case r.State == "budget-spent" && len(r.Waiting) > 0:
 		out = append(out, found("radio-budget", "radio", r.Name, "airtime", r.AirtimeText(), "waiting", r.WaitingText()))

@@ -17,6 +17,8 @@ func TestPacketRadios(t *testing.T) {
 		"radio-garbled": one(wire.Radio{Up: true, Damaged: 20}),
 		"radio-alone":   one(wire.Radio{Up: true, State: "ready", Sent: 50}),
 
+		"radio-discloses": one(wire.Radio{Up: true, Problems: []wire.RadioProblem{{Disclosure: true}}}),
+
 		"radio-silence radio-silence-unsure": {Silence: wire.Silences{Silences: []wire.Silence{{ForS: 60}}, Warnings: []string{"A device."}}},
 	} {
 		var got []string
