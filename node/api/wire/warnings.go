@@ -36,6 +36,8 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"node_revoked", "this node is revoked, so other nodes and the core refuse it", "erase it (outrider destroy), and ask an admin for a new join link"},
 	{"page_shared", "this device opened the web app with the CA that all nodes of the network share, so any of them can impersonate it", "open /install/ in the web app and install this node's own certificate"},
 	{"policy_lost", "this node's policies were damaged on its disk: files and positions are refused until they come again", "meet another node; a policy that came by link or file is applied again with outrider policy apply"},
+	{"radio_discloses", "a radio of this node discloses information because of its own settings; messages stay encrypted", "outrider radio list names the settings, and outrider radio audit NAME --fix corrects most"},
+	{"radio_position", "a radio of this node is set to tell its position to anybody", "run outrider radio audit NAME --fix, or switch the device off"},
 	{"renewal_off", "no certificate of this network renews itself yet", "type the admin password once: outrider admit renew"},
 	{"store_full", "this node's store is more than 90 % full; messages and files that do not fit are refused", "outrider doctor tells what fills it; raise store.limit_mb or store.files_limit_mb, or bring the node in range of its messages' recipients"},
 	{"user_ends", "the certificate of a user of this node expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},

@@ -97,6 +97,11 @@ func (n *Member) Status(context.Context) status.Status {
 	}
 	s.Warnings, s.Missing = append(n.warnings(), n.Disk.Warnings()...), n.Disk.Missing()
 	s.LacksDisk, s.LacksQuota, s.RemoteShortages = st.LacksDisk, st.LacksQuota, n.Chat.RemoteShortages()
+	for _, r := range s.Radios {
+		if r.Warning != "" && !slices.Contains(s.Warnings, r.Warning) {
+			s.Warnings = append(s.Warnings, r.Warning)
+		}
+	}
 	if n.Chat.HasFailedFiles() {
 		s.Warnings = append(s.Warnings, wire.FileFailed)
 	}
