@@ -26,7 +26,6 @@ func TestAuditCommand(t *testing.T) {
 	s.says("cannot be used: device.rebroadcast_mode", "doctor")
 
 	preview := s.output("radio", "audit", "meshtastic")
-	t.Log(preview)
 	if !strings.Contains(preview, "--fix sets it to ALL") || !strings.Contains(preview, "exit status 10") {
 		t.Errorf("preview = %s\nwant the safe value and exit status 10", preview)
 	}
