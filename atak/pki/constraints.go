@@ -45,6 +45,20 @@ func (ca *CA) constrainedFor(host string, hosts []string, own []net.Addr) (*CA, 
 	t := *ca.cert
 	sum := sha256.Sum256(fmt.Append(nil, names))
 	t.SerialNumber = new(big.Int).SetBytes(append(ca.cert.SerialNumber.Bytes()[:4], sum[:12]...)) // keeps the ID
+	permit(&t, names)
+	der, err := x509.CreateCertificate(rand.Reader, &t, &t, ca.key.Public(), ca.key)
+	if err != nil {
+		return nil, fmt.Errorf("atak: constrain CA: %w", err)
+	}
+	cert, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, fmt.Errorf("atak: constrain CA: %w", err)
+	}
+	return &CA{cert: cert, key: ca.key, server: ca.server}, nil
+}
+
+// permit adds addresses and host names to the name constraints of a CA certificate.
+func permit(t *x509.Certificate, names []string) {
 	for _, name := range names {
 		switch ip := net.ParseIP(name); {
 		case ip == nil:
@@ -55,15 +69,6 @@ func (ca *CA) constrainedFor(host string, hosts []string, own []net.Addr) (*CA, 
 			t.PermittedIPRanges = append(t.PermittedIPRanges, &net.IPNet{IP: ip, Mask: net.CIDRMask(128, 128)})
 		}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, &t, &t, ca.key.Public(), ca.key)
-	if err != nil {
-		return nil, fmt.Errorf("atak: constrain CA: %w", err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, fmt.Errorf("atak: constrain CA: %w", err)
-	}
-	return &CA{cert: cert, key: ca.key, server: ca.server}, nil
 }
 
 func addressesOf(own []net.Addr) (out []string) {
@@ -87,12 +92,17 @@ func withoutInterfaces(hosts []string, own []net.Addr) []string {
 // sharedNames returns the recorded names, or current if none are recorded.
 func (s *serverCerts) sharedNames(current []string) (names []string, recorded bool) {
 	file, err := os.ReadFile(s.namesPath())
-	names = strings.Fields(string(file))
-	invalid := func(name string) bool { return net.ParseIP(name) == nil && !isHostName(name) }
-	if err != nil || slices.ContainsFunc(names, invalid) {
+	names, valid := parseNames(file)
+	if err != nil || !valid {
 		return slices.Clone(current), false
 	}
 	return names, true
+}
+
+// parseNames parses sharedNamesFile. It is valid if it has only IP addresses and host names.
+func parseNames(file []byte) (names []string, valid bool) {
+	names = strings.Fields(string(file))
+	return names, !slices.ContainsFunc(names, func(name string) bool { return net.ParseIP(name) == nil && !isHostName(name) })
 }
 
 // recordNames records current unless names are recorded already, and returns the recorded names.

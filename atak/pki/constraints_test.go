@@ -1,6 +1,8 @@
 package pki
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
@@ -75,4 +77,24 @@ func TestClientsStayConnectedWhenOtherAddressesChange(t *testing.T) {
 	if err := verify(shown(hosts, own, "192.0.2.6", "node.example"), byName.cert, "node.example"); err != nil {
 		t.Errorf("by name at a new address: got %v, want no error", err)
 	}
+}
+
+// Names that are accepted from the file must fit into a CA certificate, or no package could be made.
+func FuzzServerNames(f *testing.F) {
+	for _, seed := range []string{"", "localhost\n127.0.0.1\n::1\n", "node.example ::ffff:10.0.0.1", "a..b", "\x00\x00", "fe80::1%eth0", "bücher.example"} {
+		f.Add([]byte(seed))
+	}
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		names, valid := parseNames(file)
+		if !valid {
+			return
+		}
+		template := &x509.Certificate{IsCA: true, BasicConstraintsValid: true}
+		permit(template, names)
+		cert := must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))))
+		if got := len(cert.PermittedDNSDomains) + len(cert.PermittedIPRanges); got != len(names) {
+			t.Errorf("got %d constraints, want one for each of %q", got, names)
+		}
+	})
 }
