@@ -70,6 +70,7 @@ func (s *Server) ItemChanged(user PersonID, it Item) {
 // itemChanged passes a map object to the board, which keeps the clients' maps up to date, and
 // any other item to the missions. It runs on the session's goroutine.
 func (us *userSession) itemChanged(ctx context.Context, it Item) {
+	us.files.upkeep.itemChanged(it)
 	if it.Space == object.Space {
 		us.board.Changed(ctx, it.onMap())
 	} else {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
@@ -180,16 +179,6 @@ func isPrivate(chat *cot.Element, e cot.Event) bool {
 	return id == "" || id == chat.Child("chatgrp").Attr("uid0") || slices.ContainsFunc(append(callsigns, uids...), func(to string) bool {
 		return to == id || to == chat.Attr("chatroom")
 	})
-}
-
-// seen returns the time of a person's newest position, or the current time if there is none.
-func (dir *directory) seen(p PersonID) time.Time {
-	dir.mu.Lock()
-	defer dir.mu.Unlock()
-	if t, ok := dir.tracks[p]; ok && !t.Time.IsZero() {
-		return t.Time
-	}
-	return dir.cfg.Now()
 }
 
 // receivers returns the recipients of a map object or file. The zero Person in the list

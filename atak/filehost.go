@@ -10,7 +10,9 @@ import (
 	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/depot"
+	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
+	"outrider/atak/object"
 	"outrider/atak/stream"
 )
 
@@ -26,6 +28,7 @@ type fileHost struct {
 	registry   *registry
 	clients    *clientSet
 	directory  *directory
+	upkeep     *fileUpkeep
 	board      *board.Objects                  // the user's map objects
 	spool      *spool                          // encrypted copies of the files that clients upload and download
 	filed      *recentByID[bool]               // file messages that a mission or the server's file list is known to hold
@@ -63,8 +66,9 @@ func (h *fileHost) itemFor(groups []Group, it Item) (mission.Item, bool) {
 	if !it.Deleted {
 		out.Body = it.Body
 	}
-	g, _ := findGroup(groups, it.In)
-	return out, !it.Personal && (it.Everybody || g.Inside)
+	g, isGroup := findGroup(groups, it.In)
+	direct := !isGroup && (it.Space == object.Space || it.Space == marti.AttachmentSpace) // a marker sent to one person has attachments too
+	return out, !it.Personal && (it.Everybody || g.Inside || direct)
 }
 
 func (h *fileHost) Items(ctx context.Context, space string) (out []mission.Item, err error) {

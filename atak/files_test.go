@@ -97,7 +97,7 @@ func TestPackagesOnTheServer(t *testing.T) {
 	const search = "GET /sync/search?keywords=missionpackage&tool=public"
 	a.want("POST /sync/missionupload?filename=ao.zip", data, 200, hash)
 	a.want("POST /sync/missionupload?filename=red.zip&groups=Red", red, 200, redHash)
-	b.want(search, nil, 200, `"resultCount":0`) // an upload may be for one person
+	b.want(search, nil, 200, "!ao.zip") // an upload without a group may be for one person
 	a.want("PUT /api/sync/metadata/"+hash+"/tool", []byte("public"), 200, "")
 	a.want("PUT /api/sync/metadata/"+redHash+"/tool", []byte("public"), 200, "")
 	b.want(search, nil, 200, `"resultCount":2`)

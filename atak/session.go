@@ -71,7 +71,7 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 		receipts:  &receiptTracker{losses: &env.losses, user: u, registry: reg, clients: clients, states: cache.states},
 		marks:     &markTracker{voice: env.voice(), clients: clients, shown: newRecentByID[mark]()},
 		files: &fileHost{
-			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, groupIndex: groups, registry: reg,
+			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, groupIndex: groups, registry: reg, upkeep: newFileUpkeep(),
 			clients: clients, directory: dir, board: objects, spool: sp, filed: cache.filed, hosts: cache.hosts, addrs: env.listenAddrs,
 		},
 	}
@@ -82,6 +82,7 @@ func (us *userSession) run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var worker sync.WaitGroup
 	worker.Go(func() { us.files.pruneSpool(ctx) })
+	worker.Go(func() { us.files.upkeep.run(ctx, us.files.depot(), us.env.log) })
 	defer worker.Wait()
 	defer stop()
 	defer us.clients.end()

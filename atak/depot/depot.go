@@ -19,6 +19,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
 	"outrider/atak/geo"
+	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
 )
 
@@ -104,6 +105,13 @@ func Calls() map[string]Call {
 		"/Marti/ExportMissionKML":                    Depot.exportKML,
 		"GET /Marti/TracksKML":                       Depot.exportKML,
 		"POST /Marti/TracksKML":                      Depot.refuseTrack,
+		"GET /Marti/api/cot":                         Depot.latestEvents,
+		"POST /Marti/api/cot":                        Depot.latestEvents,
+		"GET /Marti/api/sync/search":                 searchAs("Resource", marti.File.Resource),
+		"GET /Marti/api/files/metadata":              searchAs("Files", marti.File.Summary),
+		"GET /Marti/api/files/metadata/count":        Depot.countFiles,
+		"GET /Marti/api/files/{hash}":                Depot.content,
+		"DELETE /Marti/api/files/{hash}":             Depot.remove,
 	}
 }
 
@@ -141,17 +149,6 @@ func (h Depot) explain(what string, err error) {
 	default:
 		h.Tell(what + ": the node failed to store it. Try again, or ask the node's operator.")
 	}
-}
-
-// param returns a query parameter. It ignores the case of the name, because clients capitalise
-// names differently.
-func param(r *http.Request, name string) string {
-	for k, v := range r.URL.Query() {
-		if strings.EqualFold(k, name) && len(v) > 0 {
-			return v[0]
-		}
-	}
-	return ""
 }
 
 // WriteJSON writes v as the response. Clients expect JSON under several media types.

@@ -29,11 +29,11 @@ func typeOf(name string) string {
 }
 
 func fileOf(f Entry) mission.File {
-	return mission.File{Hash: f.Hash, Name: f.Name, Type: f.Type, Size: f.Size, Creator: f.Creator}
+	return mission.File{Hash: f.Hash, Name: f.Name, Type: f.Type, Size: f.Size, Creator: f.Creator, Meta: f.Meta}
 }
 
 func entryOf(e mission.Entry) Entry {
-	return Entry{Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.Creator, Sender: e.Author.Name, Tool: "public", At: e.Added}
+	return Entry{Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.Creator, Sender: e.Author.Name, Tool: "public", At: e.Added, Meta: e.Meta}
 }
 
 // candidates returns a room's completely received files that have the name and size of f.

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/atak/internal/marti"
 	"outrider/store/keep"
 )
 
@@ -85,8 +86,10 @@ type Entry struct {
 	Creator string    `json:"creator"`          // uid of the device that uploaded it
 	Sender  string    `json:"sender,omitempty"` // the sender's name; empty for the user's own upload
 	Tool    string    `json:"tool"`             // "public" or "private", as in the Marti API
-	Room    string    `json:"room,omitempty"`   // the group that it was uploaded for; empty means everybody
+	Room    string    `json:"room,omitempty"`   // the groups that it was uploaded for, one on each line; empty means everybody
 	At      time.Time `json:"at"`               // when it was stored
+
+	Meta marti.Meta `json:"meta,omitzero"`
 }
 
 const (

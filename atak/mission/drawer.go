@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"outrider/atak/internal/marti"
 )
 
 // A File describes a file in a [Drawer], a shared list of files. The file's content travels
@@ -16,6 +18,8 @@ type File struct {
 	Type    string `json:"type,omitempty"` // media type
 	Size    int64  `json:"size"`
 	Creator string `json:"creator,omitempty"` // uid of a device
+
+	Meta marti.Meta `json:"meta,omitzero"`
 }
 
 // An Entry is a File as a drawer lists it.
@@ -84,34 +88,13 @@ func (s Service) Public(ctx context.Context) (out []Entry, err error) {
 	return out, err
 }
 
-// Find returns the entries for a file in the drawers of rooms, and of missions to which the user
-// has access.
+// Find returns the unexpired entries for a file to which the user has access.
 func (s Service) Find(ctx context.Context, hash string) (out []Entry, err error) {
-	all, err := s.Public(ctx)
-	if err != nil {
-		return nil, err
-	}
-	missions, err := s.missions(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, m := range missions {
-		role, err := m.role(ctx, "")
-		if err != nil {
-			return nil, err
-		}
-		if role != outsider {
-			more, err := m.drawer().List(ctx)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, more...)
+	listings, err := s.Listings(ctx)
+	for _, l := range listings {
+		if l.Hash == hash && !l.Meta.Expired(s.Now()) {
+			out = append(out, l.Entry)
 		}
 	}
-	for _, e := range all {
-		if e.Hash == hash {
-			out = append(out, e)
-		}
-	}
-	return out, nil
+	return out, err
 }
