@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"mime"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
 	"outrider/atak/geo"
+	"outrider/atak/internal/marti"
 	pack "outrider/atak/object"
 )
 
@@ -19,7 +21,16 @@ import (
 // mark. The packed CoT event follows that line. The item's key is the mark's uid.
 type markMeta struct {
 	Creator string `json:"c,omitempty"` // uid of the device that added the mark
-	Layer   string `json:"l,omitempty"` // uid of the mark's layer, if any
+	placement
+}
+
+// keptPlacement returns the placement for the next version of a mark. old is zero for a new mark.
+func keptPlacement(old record[markMeta]) placement {
+	at := old.decoded.placement
+	if at.Layer != "" {
+		at.Order = orderOf(at.Order, old.Changed)
+	}
+	return at
 }
 
 // A mark is a map object that belongs to a mission.
@@ -70,87 +81,51 @@ func (k mark) details() object {
 			v[name] = value
 		}
 	}
+	if hashes := marti.Attachments(&e); hashes != nil {
+		v["attachments"] = hashes
+	}
 	return v
 }
 
 // view returns the mark in the JSON form that clients expect.
 func (k mark) view() object {
-	return object{"data": k.Key, "timestamp": stamp(k.Changed), "creatorUid": k.creator(), "keywords": []string{}, "details": k.details()}
+	return object{"data": k.Key, "timestamp": marti.Time(k.Changed), "creatorUid": k.creator(), "keywords": orEmpty(k.decoded.Keywords), "details": k.details()}
 }
 
 func (e Entry) creator() string { return cmp.Or(e.Creator, e.Author.UID) }
 
 // resource returns the file's description in the JSON form that clients expect.
 func (e Entry) resource() object {
-	name := cmp.Or(e.Name, e.Hash) // a removed entry has no name
-	return object{
-		"filename": name, "name": name, "keywords": []string{}, "mimeType": e.Type, "submissionTime": stamp(e.Added), "submitter": e.Author.Name,
-		"uid": e.Hash, "hash": e.Hash, "size": e.Size, "creatorUid": e.creator(), "expiration": -1,
-	}
+	return marti.File{Meta: e.Meta, Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.creator(), Submitter: e.Author.Name, Added: e.Added}.Resource()
+}
+
+// files returns the mission's files that have not expired.
+func (m mission) files(ctx context.Context) ([]Entry, error) {
+	list, err := m.drawer().List(ctx)
+	return slices.DeleteFunc(list, func(e Entry) bool { return e.Meta.Expired(m.s.Now()) }), err
 }
 
 // addContents adds the marks, files and keywords to a mission's JSON view.
 func (c call) addContents(v object) error {
-	list, err := c.marks(c.ctx, false)
+	t, err := c.tree(c.ctx)
 	if err != nil {
 		return err
 	}
-	files, err := c.drawer().List(c.ctx)
-	if err != nil {
-		return err
-	}
-	uids, contents := []object{}, []object{}
-	for _, k := range list {
-		uids = append(uids, k.view())
-	}
-	for _, f := range files {
-		contents = append(contents, object{"data": f.resource(), "timestamp": stamp(f.Added), "creatorUid": f.creator()})
-	}
-	v["uids"], v["contents"] = uids, contents
+	v[markNode], v[fileNode] = t.views(markNode), t.views(fileNode)
 	v["keywords"], err = c.keywords()
 	return err
-}
-
-// attach serves PUT contents. It adds files, by hash, and objects of the user's map, by uid, to
-// the mission. It looks up all of them before it adds any.
-func (c call) attach() error {
-	var in struct{ Hashes, UIDs []string }
-	if err := c.body(&in); err != nil {
-		return err
-	}
-	if len(in.Hashes)+len(in.UIDs) > MaxContents {
-		return errMany
-	}
-	has, err := c.marks(c.ctx, false)
-	if err != nil {
-		return err
-	}
-	var events []cot.Event
-	for _, uid := range in.UIDs {
-		if slices.ContainsFunc(has, func(k mark) bool { return k.Key == uid }) {
-			continue
-		}
-		e, err := c.s.Event(c.ctx, uid)
-		if err != nil {
-			return err
-		}
-		events = append(events, e)
-	}
-	files := make([]File, len(in.Hashes))
-	for i, hash := range in.Hashes {
-		if files[i], err = c.s.Stat(c.ctx, strings.ToLower(hash)); err != nil {
-			return err
-		}
-	}
-	return c.respondAfter(c.add(events, files))
 }
 
 var errMany = refuse(http.StatusBadRequest, "one request adds or removes %d things at most", MaxContents)
 
 // add stores events as marks, and adds files to the mission's drawer (its shared list of files).
 func (c call) add(events []cot.Event, files []File) error {
+	old, err := byKey[markMeta](c.ctx, c.mission, marks)
+	if err != nil {
+		return err
+	}
 	for _, e := range events {
-		if err := c.putMark(c.ctx, e, markMeta{Creator: c.creator()}); err != nil {
+		if err := c.putMark(c.ctx, e, markMeta{c.creator(), keptPlacement(old[e.UID])}); err != nil {
 			return err
 		}
 	}
@@ -182,7 +157,7 @@ func (c call) detach() error {
 	if hash == "" && uid == "" {
 		return refuse(http.StatusBadRequest, "say what is to be removed, by hash or uid")
 	}
-	return c.respondAfter(cmp.Or(c.drawer().Remove(c.ctx, hash), c.erase(c.ctx, marks, uid)))
+	return c.respondAfter(cmp.Or(c.removeFile(c.ctx, hash), c.erase(c.ctx, marks, uid)))
 }
 
 // change returns the JSON fields that all entries of a mission's list of changes have.
@@ -192,7 +167,7 @@ func (m mission) change(kind string, it Item, creator string) object {
 		came = it.Changed
 	}
 	return object{
-		"type": kind, "missionName": m.Name, "missionGuid": m.guid(), "timestamp": stamp(it.Changed), "serverTime": stamp(came),
+		"type": kind, "missionName": m.Name, "missionGuid": m.guid(), "timestamp": marti.Time(it.Changed), "serverTime": marti.Time(came),
 		"creatorUid": creator, "isFederatedChange": false,
 	}
 }
@@ -267,26 +242,25 @@ func (m mission) events(ctx context.Context) (out []cot.Event, err error) {
 
 // Events returns the marks of all missions to which the user has access.
 func (s Service) Events(ctx context.Context) (out []cot.Event, err error) {
-	all, err := s.missions(ctx)
-	for _, m := range all {
-		as, err := m.role(ctx, "")
-		var more []cot.Event
-		if err == nil && as != outsider {
-			more, err = m.events(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
+	err = s.eachAccessible(ctx, func(m mission, _ role) error {
+		more, err := m.events(ctx)
 		out = append(out, more...)
-	}
+		return err
+	})
 	return out, err
 }
 
-// cot responds with the mission's marks as CoT events in XML.
+// cot responds with the marks of the mission, or of the layer "path", as CoT events in XML.
 func (c call) cot() error {
-	events, err := c.events(c.ctx)
+	list, err := c.marks(c.ctx, false)
 	if err != nil {
 		return err
+	}
+	var events []cot.Event
+	for _, k := range list {
+		if layer := c.param("path"); layer == "" || layer == k.decoded.Layer {
+			events = append(events, k.event)
+		}
 	}
 	return c.send(http.StatusOK, "application/xml", EventsXML(events))
 }
@@ -300,6 +274,9 @@ func (c call) kml() error {
 	for i, e := range events {
 		features[i] = geo.Of(e)
 	}
+	if c.query.Bool("download", false) {
+		c.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": datapkg.FileName(c.Name) + ".kml"}))
+	}
 	return c.send(http.StatusOK, geo.KMLType, geo.KML(c.Name, features))
 }
 
@@ -309,7 +286,7 @@ func (c call) archive() error {
 	if err != nil {
 		return err
 	}
-	files, err := c.drawer().List(c.ctx)
+	files, err := c.files(c.ctx)
 	if err != nil {
 		return err
 	}

@@ -104,6 +104,11 @@ type record[T any] struct {
 // gone reports whether the item was deleted or has expired.
 func (it Item) gone() bool { return len(it.Body) == 0 }
 
+// isHalfOver reports whether half of the item's lifetime has passed at a time.
+func (it Item) isHalfOver(at time.Time) bool {
+	return !it.Expires.IsZero() && at.Sub(it.Changed) > it.Expires.Sub(it.Changed)/2
+}
+
 // read decodes an item's body, and returns false if it is not valid JSON for T. A deleted item has
 // the zero value.
 func read[T any](it Item) (r record[T], ok bool) {
@@ -130,6 +135,27 @@ func liveRecords[T any](ctx context.Context, s Store, in, space string) ([]recor
 	return slices.DeleteFunc(all, func(r record[T]) bool { return r.gone() }), err
 }
 
+// byKey returns the live records of one of a mission's spaces.
+func byKey[T any](ctx context.Context, m mission, part string) (map[string]record[T], error) {
+	list, err := liveRecords[T](ctx, m.s, m.roomID(), m.space(part))
+	records := map[string]record[T]{}
+	for _, r := range list {
+		records[r.Key] = r
+	}
+	return records, err
+}
+
+// lookup returns one record of a mission. It is zero if the key is missing or deleted.
+func lookup[T any](ctx context.Context, m mission, part, key string) (record[T], error) {
+	items, err := m.s.Items(ctx, m.space(part))
+	if i := slices.IndexFunc(items, func(it Item) bool { return it.In == m.roomID() && it.Key == key && !it.gone() }); i >= 0 {
+		if r, ok := read[T](items[i]); ok {
+			return r, nil
+		}
+	}
+	return record[T]{}, err
+}
+
 // write stores v as a line of JSON under a key, followed by the bytes of rest, if any.
 func write(ctx context.Context, s Store, in, space, key string, v any, rest ...byte) error {
 	body, err := json.Marshal(v)
@@ -150,8 +176,6 @@ func erase(ctx context.Context, s Store, in, space, key string) error {
 	}
 	return s.Put(ctx, Item{In: in, Space: space, Key: key})
 }
-
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
 // orEmpty replaces a nil slice by an empty one, because clients do not accept JSON null as a list.
 func orEmpty[T any](list []T) []T {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,6 +14,9 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"outrider/atak/internal/marti"
+	pack "outrider/atak/object"
 )
 
 // Prefix is the path prefix of the mission API.
@@ -30,6 +32,7 @@ type call struct {
 	ctx      context.Context
 	w        http.ResponseWriter
 	r        *http.Request
+	query    marti.Query
 	node     string // the server's id in responses
 	userRole role
 	args     []string // the path segments that match * in the route
@@ -49,6 +52,13 @@ var routes = []route{
 	{"DELETE", owner, call.remove},
 	{"PUT password", owner, call.setPassword},
 	{"DELETE password", owner, call.setPassword},
+	{"PUT expiration", owner, call.setExpiration},
+	{"GET token", reader, func(c call) error { return c.answer(http.StatusCreated, "java.lang.String", c.token()) }},
+	{"GET parent", reader, call.showParent},
+	{"PUT parent *", writer, call.setParent},
+	{"PUT parent guid *", writer, call.setParent},
+	{"DELETE parent", writer, func(c call) error { return c.erase(c.ctx, links, parentKey) }},
+	{"GET children", reader, call.listChildren},
 	{"PUT keywords", writer, call.setKeywords},
 	{"DELETE keywords", writer, call.setKeywords},
 	{"DELETE keywords *", writer, func(c call) error { return c.respondAfter(c.erase(c.ctx, keywords, c.args[0])) }},
@@ -61,13 +71,18 @@ var routes = []route{
 	{"GET contacts", reader, call.contacts},
 	{"GET role", reader, call.ownRole},
 	{"PUT role", owner, call.setRole},
-	{"PUT invite * *", writer, call.invite},
+	{"POST invite", writer, call.inviteMany},
+	{"PUT invite * *", writer, call.inviteOne},
 	{"DELETE invite * *", reader, call.uninvite},
 	{"GET invitations", reader, call.invited},
 
 	{"PUT contents", writer, call.attach},
 	{"DELETE contents", writer, call.detach},
 	{"PUT contents missionpackage", writer, call.attachPackage},
+	{"PUT uid * keywords", writer, call.setContentKeywords},
+	{"DELETE uid * keywords", writer, call.setContentKeywords},
+	{"PUT content * keywords", writer, call.setContentKeywords},
+	{"DELETE content * keywords", writer, call.setContentKeywords},
 	{"GET changes", reader, call.listChanges},
 	{"GET cot", reader, call.cot},
 	{"GET kml", reader, call.kml},
@@ -78,6 +93,16 @@ var routes = []route{
 	{"PUT layers", writer, call.addLayer},
 	{"DELETE layers", writer, call.removeLayers},
 	{"PUT layers * name", writer, call.renameLayer},
+	{"GET layers *", reader, call.showLayer},
+	{"PUT layers * position", writer, call.reorder},
+	{"PUT layers parent", writer, call.moveToLayer},
+}
+
+// name returns the route's pattern in marti.Calls.
+func (rt route) name() string {
+	words := strings.Fields(rt.pattern)
+	words[0] += " " + marti.Mission
+	return strings.Join(words, "/")
 }
 
 // match compares a request's method and path segments with a route's pattern, and returns the
@@ -100,7 +125,16 @@ func match(pattern string, words []string) (args []string, ok bool) {
 // Serve handles a request under Prefix. node is the server's id in responses. If Serve returns an
 // error, the caller writes the response.
 func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) error {
-	c := call{mission: mission{s: s}, ctx: r.Context(), w: w, r: r, node: node}
+	c := call{mission: mission{s: s}, ctx: r.Context(), w: w, r: r, query: marti.QueryOf(r), node: node}
+	err := c.dispatch()
+	if invalid, ok := errors.AsType[marti.Invalid](err); ok {
+		return &Refusal{http.StatusBadRequest, string(invalid)}
+	}
+	return err
+}
+
+func (c call) dispatch() error {
+	r := c.r
 	var path []string
 	for part := range strings.FieldsFuncSeq(strings.TrimPrefix(r.URL.EscapedPath(), Prefix), func(r rune) bool { return r == '/' }) {
 		word, err := url.PathUnescape(part)
@@ -124,6 +158,9 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 	for _, rt := range routes {
 		if args, ok := match(rt.pattern, append([]string{r.Method}, path[1:]...)); ok {
 			c.args = args
+			if err := marti.Check(rt.name(), c.query); err != nil {
+				return err
+			}
 			err := c.authorize(path[0], rt.needs)
 			if errors.Is(err, errNoMission) && (rt.pattern == "PUT" || rt.pattern == "POST") && !isGUID(path[0]) {
 				return c.create(path[0])
@@ -134,7 +171,7 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 			return rt.do(c)
 		}
 	}
-	return refuse(http.StatusNotFound, "this node has no such mission endpoint")
+	return refuse(http.StatusNotFound, "this node has no such mission endpoint: see outrider help takapi")
 }
 
 // authorize finds the call's mission, and checks the user's role in it.
@@ -169,23 +206,7 @@ func (s Service) authorize(ctx context.Context, nameOrGUID, secret string, needs
 	return m, as, err
 }
 
-// params returns a query parameter's values. It ignores the case of the name, because clients
-// capitalise names differently.
-func (c call) params(name string) []string {
-	for k, v := range c.r.URL.Query() {
-		if strings.EqualFold(k, name) {
-			return v
-		}
-	}
-	return nil
-}
-
-// values returns the values of a parameter that is repeated or comma-separated.
-func (c call) values(name string) []string {
-	return strings.FieldsFunc(strings.Join(c.params(name), ","), func(r rune) bool { return r == ',' })
-}
-
-func (c call) param(name string) string { return strings.Join(c.params(name), ",") }
+func (c call) param(name string) string { return c.query.Get(name) }
 
 // creator returns the uid of the device that made the request, or else of the user.
 func (c call) creator() string { return cmp.Or(c.param("creatorUid"), c.s.Self().UID) }
@@ -198,13 +219,7 @@ func checkName(what, s string) error {
 }
 
 // body decodes the request's JSON body.
-func (c call) body(into any) error {
-	b, err := io.ReadAll(io.LimitReader(c.r.Body, maxBody+1))
-	if err != nil || len(b) > maxBody || json.Unmarshal(b, into) != nil {
-		return refuse(http.StatusBadRequest, "the body is not valid JSON for this endpoint, or has more than %d bytes", maxBody)
-	}
-	return nil
-}
+func (c call) body(into any) error { return marti.ReadJSON(c.r.Body, into) }
 
 // send writes the response. It ignores write errors, which mean that the client has gone.
 func (c call) send(status int, contentType string, body []byte) error {
@@ -224,7 +239,7 @@ func (c call) json(status int, v any) error {
 
 // answer writes data in the JSON envelope of the Marti API.
 func (c call) answer(status int, kind string, data any) error {
-	return c.json(status, object{"version": "3", "type": kind, "data": data, "nodeId": c.node})
+	return c.json(status, marti.Envelope(c.node, kind, data))
 }
 
 func (c call) ok(kind string, data any) error { return c.answer(http.StatusOK, kind, data) }
@@ -268,10 +283,21 @@ func (c call) span() (Span, error) {
 }
 
 // list responds with the missions of the requested tool ("public" by default). It omits
-// invite-only missions in which the user has no role, and password-protected missions unless
-// the request asks for them. A mission to which the user has no access is listed without its
-// contents.
+// password-protected missions unless the request asks for them.
 func (c call) list() error {
+	if err := marti.Check("GET "+Prefix, c.query); err != nil {
+		return err
+	}
+	return c.listWhere(func(m mission) (bool, error) {
+		return m.tool() == cmp.Or(c.param("tool"), "public") &&
+			(m.Password == nil || c.query.Bool("passwordProtected", false)) &&
+			(m.defaultRole() == writer || c.query.Bool("defaultRole", true)), nil
+	})
+}
+
+// listWhere responds with some missions. If the user has no access to one, it is omitted if it is
+// invite-only, and otherwise listed without its contents.
+func (c call) listWhere(keep func(mission) (bool, error)) error {
 	all, err := c.s.missions(c.ctx)
 	if err != nil {
 		return err
@@ -281,7 +307,11 @@ func (c call) list() error {
 		if c.userRole, err = c.role(c.ctx, ""); err != nil {
 			return err
 		}
-		if c.tool() != cmp.Or(c.param("tool"), "public") || c.userRole == outsider && c.InviteOnly || c.Password != nil && c.param("passwordProtected") != "true" {
+		wanted, err := keep(c.mission)
+		if err != nil {
+			return err
+		}
+		if !wanted || c.userRole == outsider && c.InviteOnly {
 			continue
 		}
 		v, err := c.view()
@@ -296,7 +326,7 @@ func (c call) list() error {
 // view returns the mission in the JSON form that clients expect.
 func (c call) view() (object, error) {
 	v := object{
-		"name": c.Name, "guid": c.guid(), "creatorUid": c.Creator, "createTime": stamp(c.Created), "inviteOnly": c.InviteOnly, "expiration": cmp.Or(c.Ends, -1),
+		"name": c.Name, "guid": c.guid(), "creatorUid": c.Creator, "createTime": marti.Time(c.Created), "inviteOnly": c.InviteOnly, "expiration": cmp.Or(c.Ends, -1),
 		"passwordProtected": c.Password != nil, "defaultRole": c.defaultRole().view(), "ownerRole": owner.view(),
 	}
 	for _, name := range texts {
@@ -306,18 +336,18 @@ func (c call) view() (object, error) {
 	for _, name := range []string{"externalData", "feeds", "mapLayers", "groups", "keywords", "uids", "contents"} {
 		v[name] = []any{}
 	}
-	rooms, err := c.s.Rooms(c.ctx)
-	if i := slices.IndexFunc(rooms, func(r Room) bool { return r.In == c.roomID() }); i >= 0 {
-		v["groups"] = []string{rooms[i].Name}
+	group, err := c.group(c.ctx)
+	if group != "" {
+		v["groups"] = []string{group}
 	}
 	if err != nil || c.userRole == outsider {
 		return v, err
 	}
 	err = c.addContents(v)
-	if err == nil && c.param("changes") == "true" {
+	if err == nil && c.query.Bool("changes", false) {
 		v["missionChanges"], err = c.changes()
 	}
-	if err == nil && c.param("logs") == "true" {
+	if err == nil && c.query.Bool("logs", false) {
 		v["logs"], err = c.entries()
 	}
 	return v, err
@@ -343,95 +373,11 @@ func (c call) respondAfter(err error) error {
 	return c.get()
 }
 
-// room returns the id of the room that the request's "group" parameter names. The default is
-// the room that holds all users of the network.
-func (c call) room() (string, error) {
-	rooms, err := c.s.Rooms(c.ctx)
-	if err != nil {
-		return "", err
-	}
-	name := c.param("group")
-	for _, r := range rooms {
-		if name == "" || r.Name == name {
-			return r.In, nil
-		}
-	}
-	return "", refuse(http.StatusBadRequest, "a mission is for one group, and you must be in it: choose one of your rooms, or none for everybody")
-}
-
-// fill copies the request's parameters to a mission's properties. Properties that the request
-// does not give stay unchanged.
-func (c call) fill(h *head, in string) (err error) {
-	if h.Texts == nil {
-		h.Texts = map[string]string{}
-	}
-	for _, name := range texts {
-		if v := c.params(name); v != nil {
-			h.Texts[name] = strings.Join(v, ";")
-		}
-	}
-	if v := c.param("inviteOnly"); v != "" {
-		h.InviteOnly = v == "true"
-	}
-	if v := c.param("password"); v != "" {
-		h.Password = hashOf(in, h.Name, v)
-	}
-	if v := c.param("expiration"); v != "" {
-		if h.Ends, err = strconv.ParseInt(v, 10, 64); err != nil || h.Ends > 0 && h.Ends <= c.s.Now().Unix() {
-			return refuse(http.StatusBadRequest, "expiration is a time to come in seconds since 1970, or -1")
-		}
-	}
-	h.DefaultRole, err = roleOf(cmp.Or(c.param("defaultRole"), string(h.DefaultRole)))
-	return err
-}
-
-func (c call) create(name string) error {
-	if err := checkName("a mission's name", name); err != nil {
-		return err
-	}
-	if slices.Contains([]string{"all", "guid", "logs", "invitations"}, name) {
-		return refuse(http.StatusBadRequest, "%q is reserved by the API: choose another name", name)
-	}
-	in, err := c.room()
-	if err != nil {
-		return err
-	}
-	h := head{Name: name, Creator: c.creator(), Created: c.s.Now().UTC().Truncate(time.Millisecond)}
-	if err := c.fill(&h, in); err != nil {
-		return err
-	}
-	if c.mission, err = c.s.make(c.ctx, in, h); err != nil {
-		return err
-	}
-	c.userRole = owner
-	if checkName("", c.param("creatorUid")) == nil {
-		if err := c.put(c.ctx, devices, c.s.Self().UID+" "+c.creator(), subscription{}); err != nil {
-			return err
-		}
-	}
-	return c.show(http.StatusCreated)
-}
-
-func (c call) update() error {
-	if in, err := c.room(); c.param("group") != "" && in != c.roomID() {
-		return cmp.Or(err, refuse(http.StatusConflict, "a mission of that name is in another of your groups, and stays there: choose another name"))
-	}
-	if err := c.fill(&c.head, c.roomID()); err != nil {
-		return err
-	}
-	return c.respondAfter(c.save(c.ctx))
-}
-
-func (c call) setPassword() error {
-	c.Password = nil
-	if c.r.Method == http.MethodPut && c.param("password") != "" {
-		c.Password = hashOf(c.roomID(), c.Name, c.param("password"))
-	}
-	return c.save(c.ctx)
-}
-
 func (c call) remove() error {
 	v, err := c.view()
+	if err == nil && c.query.Bool("deepDelete", false) {
+		err = c.checkNoCopies()
+	}
 	if err == nil {
 		err = c.end(c.ctx, c.creator())
 	}
@@ -441,43 +387,28 @@ func (c call) remove() error {
 	return c.ok("Mission", []object{v})
 }
 
-// setKeywords replaces the mission's keywords, or deletes them all. It writes only the keywords
-// that differ, so that keywords added on the other side of a partition survive.
-func (c call) setKeywords() error {
-	var words []string
-	if c.r.Method == http.MethodPut {
-		if err := c.body(&words); err != nil {
-			return err
+// checkNoCopies refuses deepDelete, which asks to delete a mission's contents everywhere, if some
+// of them would remain on the map or in another list.
+func (c call) checkNoCopies() error {
+	t, err := c.tree(c.ctx)
+	if err != nil {
+		return err
+	}
+	spaces := []string{pack.Space, roomsDrawer}
+	err = c.s.eachAccessible(c.ctx, func(m mission, _ role) error {
+		if m.guid() != c.guid() {
+			spaces = append(spaces, m.space(marks), m.drawer().space)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, space := range spaces {
+		items, err := c.s.Items(c.ctx, space)
+		if err != nil || slices.ContainsFunc(items, func(it Item) bool { return !it.gone() && t.index(it.Key) >= 0 }) {
+			return cmp.Or(err, refuse(http.StatusConflict, "some of its contents are also shared elsewhere: delete them there, or leave out deepDelete"))
 		}
 	}
-	if len(words) > MaxKeywords {
-		return refuse(http.StatusBadRequest, "a mission takes %d keywords", MaxKeywords)
-	}
-	for _, w := range words {
-		if err := checkName("a keyword", w); err != nil {
-			return err
-		}
-	}
-	has, err := c.keywords()
-	for _, w := range has {
-		if err == nil && !slices.Contains(words, w) {
-			err = c.erase(c.ctx, keywords, w)
-		}
-	}
-	for _, w := range words {
-		if err == nil && !slices.Contains(has, w) {
-			err = c.put(c.ctx, keywords, w, struct{}{})
-		}
-	}
-	return c.respondAfter(err)
-}
-
-func (c call) keywords() ([]string, error) {
-	list, err := liveRecords[struct{}](c.ctx, c.s, c.roomID(), c.space(keywords))
-	words := []string{}
-	for _, r := range list {
-		words = append(words, r.Key)
-	}
-	slices.Sort(words)
-	return words, err
+	return nil
 }

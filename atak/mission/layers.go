@@ -10,9 +10,10 @@ import (
 // A layer is a folder of a mission's marks (map objects). It is stored as a replicated item
 // whose key is the layer's uid.
 type layer struct {
-	Name   string `json:"name"`
-	Type   string `json:"type"`
-	Parent string `json:"parent,omitempty"` // uid of the enclosing layer; empty at the top level
+	Name   string  `json:"name"`
+	Type   string  `json:"type"`
+	Parent string  `json:"parent,omitempty"` // uid of the enclosing layer; empty at the top level
+	Order  float64 `json:"order,omitempty"`  // see orderOf
 }
 
 func (l layer) view(uid string) object {
@@ -23,54 +24,70 @@ func (l layer) view(uid string) object {
 	return v
 }
 
-// listLayers responds with the tree of layers. A layer whose parent was deleted moves to the top level.
 func (c call) listLayers() error {
-	list, err := liveRecords[layer](c.ctx, c.s, c.roomID(), c.space(layers))
+	t, err := c.tree(c.ctx)
 	if err != nil {
 		return err
 	}
-	all, err := c.marks(c.ctx, false)
+	return c.ok("MissionLayer", t.nest().views(layerNode))
+}
+
+func (c call) showLayer() error {
+	t, err := c.tree(c.ctx)
+	t.nest()
+	t = t.where(func(n treeNode) bool { return n.kind == layerNode && n.uid == c.args[0] })
+	if len(t) == 0 {
+		return cmp.Or(err, errNoNode)
+	}
+	return c.ok("MissionLayer", t[0].view)
+}
+
+// moveToLayer serves PUT layers/parent, which also moves marks and files.
+func (c call) moveToLayer() error {
+	uids := c.query.List("layerUid")
+	if len(uids) == 0 || len(uids) > MaxContents {
+		return refuse(http.StatusBadRequest, "layerUid names 1 to %d things to move", MaxContents)
+	}
+	t, err := c.tree(c.ctx)
 	if err != nil {
 		return err
 	}
-	known := map[string]bool{}
-	below := map[string][]record[layer]{}
-	uids := map[string][]object{}
-	for _, r := range list {
-		known[r.Key] = true
+	return t.move(uids, c.param("parentUid"), c.param("afterUid"))
+}
+
+// reorder moves a node within its layer.
+func (c call) reorder() error {
+	t, err := c.tree(c.ctx)
+	i := t.index(c.args[0])
+	if i < 0 {
+		return cmp.Or(err, errNoNode)
 	}
-	for _, r := range list {
-		if !known[r.decoded.Parent] {
-			r.decoded.Parent = ""
-		}
-		below[r.decoded.Parent] = append(below[r.decoded.Parent], r)
-	}
-	for _, k := range all {
-		uids[k.decoded.Layer] = append(uids[k.decoded.Layer], k.view())
-	}
-	var tree func(parent string) []object
-	tree = func(parent string) []object {
-		out, level := []object{}, below[parent]
-		delete(below, parent)
-		for _, r := range level {
-			v := r.decoded.view(r.Key)
-			v["mission_layers"], v["uids"] = tree(r.Key), orEmpty(uids[r.Key])
-			out = append(out, v)
-		}
-		return out
-	}
-	return c.ok("MissionLayer", tree(""))
+	return t.move(c.args, t[i].Layer, c.param("afterUid"))
 }
 
 func (c call) addLayer() error {
-	l, uid := layer{c.param("name"), c.param("type"), c.param("parentUid")}, cmp.Or(c.param("uid"), rand.Text())
+	l, uid := layer{Name: c.param("name"), Type: c.param("type"), Parent: c.param("parentUid")}, cmp.Or(c.param("uid"), rand.Text())
 	if err := cmp.Or(checkName("a layer's name", l.Name), checkName("its uid", uid)); err != nil {
 		return err
 	}
 	if !slices.Contains([]string{"GROUP", "UID", "CONTENTS", "MAPLAYER", "ITEM"}, l.Type) || l.Parent == uid {
 		return refuse(http.StatusBadRequest, "a layer's type is GROUP, UID, CONTENTS, MAPLAYER or ITEM, and its parent is another")
 	}
-	if err := c.put(c.ctx, layers, uid, l); err != nil {
+	t, err := c.tree(c.ctx)
+	after := c.param("afterUid")
+	switch {
+	case err != nil:
+		return err
+	case after == uid || isWithin(t.parents(), l.Parent, uid):
+		return errBelowItself
+	case after != "" && t.checkPlace(l.Parent, after) != nil:
+		return errNoNode
+	}
+	err = c.put(c.ctx, layers, uid, l)
+	if err == nil && after != "" {
+		err = c.place(c.ctx, []string{uid}, l.Parent, after)
+	}
+	if err != nil {
 		return err
 	}
 	return c.ok("MissionLayer", l.view(uid))
@@ -83,6 +100,7 @@ func (c call) renameLayer() error {
 	}
 	for _, r := range list {
 		r.decoded.Name = c.param("name")
+		r.decoded.Order = orderOf(r.decoded.Order, r.Changed)
 		if r.Key == c.args[0] {
 			return c.put(c.ctx, layers, r.Key, r.decoded)
 		}
@@ -91,7 +109,7 @@ func (c call) renameLayer() error {
 }
 
 func (c call) removeLayers() error {
-	uids := c.values("uid")
+	uids := c.query.List("uid")
 	if len(uids) > MaxContents {
 		return errMany
 	}

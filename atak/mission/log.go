@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"outrider/atak/internal/marti"
 )
 
 // A logEntry is an entry of a mission's log, stored as one replicated item. The id that clients
@@ -23,10 +25,10 @@ type logEntry struct {
 const logType = "com.bbn.marti.sync.model.LogEntry"
 
 func (c call) entryView(r record[logEntry]) object {
-	e, made := r.decoded, stamp(time.UnixMilli(r.decoded.Made))
+	e, made := r.decoded, marti.Time(time.UnixMilli(r.decoded.Made))
 	v := object{
 		"id": c.guid() + "." + r.Key, "content": e.Content, "creatorUid": e.Creator, "entryUid": e.EntryUID, "missionNames": []string{c.Name},
-		"servertime": stamp(r.Changed), "created": made, "dtg": made, "contentHashes": orEmpty(e.Hashes), "keywords": orEmpty(e.Keywords),
+		"servertime": marti.Time(r.Changed), "created": made, "dtg": made, "contentHashes": orEmpty(e.Hashes), "keywords": orEmpty(e.Keywords),
 	}
 	if e.DTG != nil {
 		v["dtg"] = e.DTG

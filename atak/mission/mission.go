@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,10 +15,9 @@ import (
 // Limits of a mission. The limits of items, the replicated key-value entries that store a
 // mission, apply as well.
 const (
-	MaxName     = 255      // bytes of a name, a keyword or a uid
-	MaxKeywords = 64       // set in one request
-	MaxContents = 500      // added or removed in one request
-	maxBody     = 64 << 10 // bytes of a request's JSON
+	MaxName     = 255 // bytes of a name, a keyword or a uid
+	MaxKeywords = 64  // set in one request
+	MaxContents = 500 // added or removed in one request
 )
 
 // A Service serves one user's missions.
@@ -31,12 +31,15 @@ const (
 	heads = "mission/head"
 	ends  = "mission/end"
 
-	marks    = "marks"
-	logs     = "log"
-	layers   = "layers"
-	keywords = "keywords"
-	roles    = "roles"
-	devices  = "devices"
+	marks      = "marks"
+	logs       = "log"
+	layers     = "layers"
+	keywords   = "keywords"
+	roles      = "roles"
+	devices    = "devices"
+	links      = "links"
+	placements = "placements"
+	detached   = "detached"
 )
 
 // A head holds a mission's own properties, as opposed to its contents.
@@ -51,14 +54,17 @@ type head struct {
 	Texts       map[string]string `json:"texts,omitempty"`    // values of the parameters that the variable "texts" lists
 }
 
+func (h head) expired(now time.Time) bool { return h.Ends > 0 && h.Ends <= now.Unix() }
+
 // texts are the parameters that are stored and returned unchanged.
 var texts = []string{"description", "chatRoom", "baseLayer", "bbox", "boundingPolygon", "path", "classification", "tool"}
 
 // A mission is one mission as the Service's user sees it.
 type mission struct {
 	head
-	s    Service
-	item Item // the item that stores the head
+	s     Service
+	item  Item   // the item that stores the head
+	locks []Item // the items that store its restrictions
 }
 
 // roomID returns the id of the mission's room.
@@ -67,6 +73,15 @@ func (m mission) guid() string             { return m.item.Key }
 func (m mission) space(part string) string { return "mission/" + m.guid() + "/" + part }
 func (m mission) drawer() Drawer           { return Drawer{m.s, m.roomID(), drawers + m.guid()} }
 func (m mission) tool() string             { return cmp.Or(m.Texts["tool"], "public") }
+
+// group returns the name under which clients know the mission's room.
+func (m mission) group(ctx context.Context) (string, error) {
+	rooms, err := m.s.Rooms(ctx)
+	if i := slices.IndexFunc(rooms, func(r Room) bool { return r.In == m.roomID() }); i >= 0 {
+		return rooms[i].Name, nil
+	}
+	return "", err
+}
 
 func (m mission) put(ctx context.Context, part, key string, v any, rest ...byte) error {
 	return write(ctx, m.s, m.roomID(), m.space(part), key, v, rest...)
@@ -103,11 +118,17 @@ func (s Service) missions(ctx context.Context) (out []mission, err error) {
 	if err != nil {
 		return nil, err
 	}
+	restrictions, err := s.Items(ctx, locks)
+	if err != nil {
+		return nil, err
+	}
 	items, err := s.Items(ctx, heads)
 	for _, it := range items {
 		r, ok := read[head](it)
-		if ok && !it.gone() && isGUID(it.Key) && !over[place{it.In, it.Key}] && (r.decoded.Ends <= 0 || s.Now().Unix() < r.decoded.Ends) {
-			out = append(out, mission{r.decoded, s, it})
+		if ok && !it.gone() && isGUID(it.Key) && !over[place{it.In, it.Key}] && !r.decoded.expired(s.Now()) {
+			m := mission{head: r.decoded, s: s, item: it}
+			m.applyLocks(restrictions)
+			out = append(out, m)
 		}
 	}
 	slices.SortFunc(out, func(a, b mission) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.guid(), b.guid())) })
@@ -149,7 +170,9 @@ func (s Service) find(ctx context.Context, nameOrGUID string) (mission, error) {
 	return own[0], nil
 }
 
-// make writes a new mission and makes the user its owner.
+// make writes a new mission and makes the user its owner. Open missions of one name and room have
+// one guid, and merge. A restricted one merges with nobody else's, and none inherits the contents
+// of an expired one.
 func (s Service) make(ctx context.Context, in string, h head) (mission, error) {
 	over, err := s.ended(ctx)
 	if err != nil {
@@ -162,18 +185,36 @@ func (s Service) make(ctx context.Context, in string, h head) (mission, error) {
 			}
 		}
 	}
-	m := mission{h, s, Item{In: in, Author: s.Self(), Changed: s.Now()}}
+	earlier, err := liveRecords[head](ctx, s, in, heads)
+	if err != nil {
+		return mission{}, err
+	}
+	for _, r := range earlier {
+		if r.decoded.expired(s.Now()) {
+			over[place{in, r.Key}] = true
+		}
+	}
+	m := mission{head: h, s: s, item: Item{In: in, Author: s.Self(), Changed: s.Now()}}
+	seed := h.Name
+	if m.closed() {
+		seed += "\n" + s.Self().UID
+	}
 	for n := 0; m.guid() == "" || over[place{in, m.guid()}]; n++ {
-		m.item.Key = guidOf(in, h.Name, n)
+		m.item.Key = guidOf(in, seed, n)
 	}
 	if err := m.put(ctx, roles, s.Self().UID, grant{Role: owner}); err != nil {
 		return m, err
 	}
+	m.Created = s.Now().UTC().Truncate(time.Millisecond)
 	return m, m.save(ctx)
 }
 
+// save writes the mission's properties.
 func (m mission) save(ctx context.Context) error {
-	return write(ctx, m.s, m.roomID(), heads, m.guid(), m.head)
+	if err := write(ctx, m.s, m.roomID(), heads, m.guid(), m.head); err != nil {
+		return err
+	}
+	return errors.Join(m.saveLock(ctx, inviteLock, m.InviteOnly, lock{}), m.saveLock(ctx, passwordLock, m.Password != nil, lock{m.Password}))
 }
 
 // An end is the tombstone of a deleted mission. It has its own space, so that no change from the
@@ -197,13 +238,17 @@ func (m mission) end(ctx context.Context, creator string) error {
 // against another user's limit of items.
 func (s Service) deleteOwnItems(ctx context.Context, p place) error {
 	m := mission{s: s, item: Item{In: p.in, Key: p.guid}}
-	for _, space := range []string{heads, m.drawer().space, m.space(marks), m.space(logs), m.space(layers), m.space(keywords), m.space(roles), m.space(devices)} {
+	spaces := []string{heads, locks, m.drawer().space}
+	for _, part := range []string{marks, logs, layers, keywords, roles, devices, links, placements, detached} {
+		spaces = append(spaces, m.space(part))
+	}
+	for _, space := range spaces {
 		items, err := s.Items(ctx, space)
 		if err != nil {
 			return err
 		}
 		for _, it := range items {
-			if it.In != p.in || it.gone() || it.Author.UID != s.Self().UID || space == heads && it.Key != p.guid {
+			if it.In != p.in || it.gone() || it.Author.UID != s.Self().UID || !strings.Contains(space, p.guid) && !strings.HasPrefix(it.Key, p.guid) {
 				continue
 			}
 			if err := s.Put(ctx, Item{In: it.In, Space: space, Key: it.Key}); err != nil {
@@ -214,11 +259,11 @@ func (s Service) deleteOwnItems(ctx context.Context, p place) error {
 	return nil
 }
 
-// renew rewrites the head, the roles and the user's subscriptions when half of their lifetime
+// renew rewrites the properties, the roles and the user's subscriptions when half of their lifetime
 // has passed. Items expire, so this keeps a mission alive as long as somebody works in it.
 func (m mission) renew(ctx context.Context) error {
-	items := []Item{m.item}
-	for _, part := range []string{roles, devices} {
+	items := append([]Item{m.item}, m.locks...)
+	for _, part := range []string{roles, devices, links} {
 		more, err := m.s.Items(ctx, m.space(part))
 		if err != nil {
 			return err
@@ -226,8 +271,7 @@ func (m mission) renew(ctx context.Context) error {
 		items = append(items, more...)
 	}
 	for _, it := range items {
-		old := !it.Expires.IsZero() && m.s.Now().Sub(it.Changed) > it.Expires.Sub(it.Changed)/2
-		if old && it.In == m.roomID() && !it.gone() && (it.Space != m.space(devices) || it.Author.UID == m.s.Self().UID) {
+		if it.isHalfOver(m.s.Now()) && it.In == m.roomID() && !it.gone() && (it.Space != m.space(devices) || it.Author.UID == m.s.Self().UID) {
 			if err := m.s.Put(ctx, it); err != nil {
 				return err
 			}

@@ -56,7 +56,7 @@ func TestEveryCall(t *testing.T) {
 		if err := a.stream(marker("u2", "filed"), "mission-guid", guid, "path", "low"); err != nil {
 			t.Error(err)
 		}
-		a.want("GET "+m+"/layers", 200, `"mission_layers":[{"mission_layers":[],"name":"Low"`, `"data":"u2"`)
+		a.want("GET "+m+"/layers", 200, `"mission_layers":[{"contents":[],"mission_layers":[],"name":"Low"`, `"data":"u2"`)
 		a.want("DELETE "+m+"/layers?uid=top&uid=low", 200)
 		if err := a.stream(cot.Event{Type: "t-x-d-d", Detail: []cot.Element{cot.E("link", "uid", "u2")}}, "mission", "Op N/1"); err != nil {
 			t.Error(err)
@@ -248,12 +248,15 @@ func TestMissionsMergeAfterAnySplit(t *testing.T) {
 func FuzzMission(f *testing.F) {
 	f.Add(`PUT /m/contents {"uids":["u"]}`, uint8(0), []byte(`{"name":"m","role":"x"}`))
 	f.Add("GET /m/layers", uint8(3), []byte(`{"parent":"k"}`))
+	f.Add(`PUT /m {"groups":["__ANON__"],"defaultRole":{"type":"MISSION_OWNER"},"bbox":"1"}`, uint8(8), []byte(`"k"`))
+	f.Add(`PUT /m/contents {"paths":{"k":[{"uids":["u"],"after":""}]}}`, uint8(3), []byte(`{"order":1e308}`))
+	f.Add(`POST /m/invite [{"type":"userName","invitee":"b"}]`, uint8(9), []byte(`{"l":"k"}`))
 	f.Add("GET /m/changes", uint8(1), []byte("{}\nx"))
 	f.Fuzz(func(t *testing.T, request string, part uint8, body []byte) {
 		a := world(t, "a")[0]
 		m := mission{item: Item{Key: field(t, a.want("PUT /m?creatorUid=a", 201), "guid")}}
-		spaces := []string{heads, m.space(marks), m.space(logs), m.space(layers), m.space(roles), m.space(devices), m.drawer().space, ends}
-		for _, key := range []string{"k", m.guid(), "OUTRIDER-a"} {
+		spaces := []string{heads, m.space(marks), m.space(logs), m.space(layers), m.space(roles), m.space(devices), m.drawer().space, ends, m.space(links), m.space(placements), locks}
+		for _, key := range []string{"k", m.guid(), m.guid() + passwordLock, parentKey, "OUTRIDER-a"} {
 			a.take(version{Item{In: "all", Space: spaces[int(part)%len(spaces)], Key: key, Body: body, Expires: a.now.Add(life)}, 9})
 		}
 		for _, r := range []string{request, "GET ?logs=true&changes=true", "GET /m/layers", "GET /m/subscriptions/roles", "GET /m/role"} {

@@ -9,7 +9,10 @@ import (
 	"encoding/hex"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
+
+	"outrider/atak/internal/marti"
 )
 
 // A role is a person's level of access to a mission. The node that receives a request enforces it.
@@ -137,7 +140,7 @@ func (m mission) subscribers(ctx context.Context) ([]object, error) {
 	out := []object{}
 	for _, r := range list {
 		out = append(out, object{
-			"clientUid": deviceOf(r), "username": r.Author.Name, "createTime": stamp(r.Changed), "role": cmp.Or(grants[r.Author.UID].decoded.Role, m.defaultRole()).view(),
+			"clientUid": deviceOf(r), "username": r.Author.Name, "createTime": marti.Time(r.Changed), "role": cmp.Or(grants[r.Author.UID].decoded.Role, m.defaultRole()).view(),
 		})
 	}
 	return out, err
@@ -148,6 +151,13 @@ func (c call) subscribe() error {
 	if err := checkName("uid", uid); err != nil {
 		return err
 	}
+	if _, err := c.span(); err != nil {
+		return err
+	}
+	if version, _ := strconv.Atoi(c.r.Header.Get("API_VERSION")); version >= 3 || c.query.Get("secago", "start", "end") != "" {
+		c.query.Set("changes", "true")
+		c.query.Set("logs", "true")
+	}
 	self := c.s.Self()
 	if err := c.put(c.ctx, devices, self.UID+" "+uid, subscription{}); err != nil {
 		return err
@@ -157,14 +167,28 @@ func (c call) subscribe() error {
 		return err
 	}
 	return c.answer(http.StatusCreated, subscriptionType, object{
-		"token": c.token(), "clientUid": uid, "username": self.Name, "createTime": stamp(c.s.Now()), "role": c.userRole.view(), "mission": view,
+		"token": c.token(), "clientUid": uid, "username": self.Name, "createTime": marti.Time(c.s.Now()), "role": c.userRole.view(), "mission": view,
 	})
 }
 
 const subscriptionType = "com.bbn.marti.sync.model.MissionSubscription"
 
+// unsubscribe ends a device's subscription. With disconnectOnly=false, the user's last device also
+// gives up the role, unless it is the owner's or is below the default.
 func (c call) unsubscribe() error {
-	return c.erase(c.ctx, devices, c.s.Self().UID+" "+cmp.Or(c.param("uid"), c.param("topic")))
+	uid, self := c.query.Get("uid", "topic"), c.s.Self().UID
+	if err := checkName("uid", uid); err != nil {
+		return err
+	}
+	err := c.erase(c.ctx, devices, self+" "+uid)
+	demoted := !c.InviteOnly && ranks[c.userRole] < ranks[c.defaultRole()]
+	if err != nil || c.query.Bool("disconnectOnly", true) || c.userRole == owner || demoted {
+		return err
+	}
+	if others, err := c.ownDevices(c.ctx); err != nil || len(others) > 0 {
+		return err
+	}
+	return c.erase(c.ctx, roles, self)
 }
 
 func (c call) subscription() error {
@@ -207,11 +231,20 @@ func (c call) contacts() error {
 	if err != nil {
 		return err
 	}
+	contacts, err := c.s.contacts(c.ctx)
+	if err != nil {
+		return err
+	}
 	rows, seen := []object{}, map[string]bool{}
 	for _, r := range list {
 		if !seen[r.Author.UID] {
 			seen[r.Author.UID] = true
-			rows = append(rows, object{"filterGroups": nil, "notes": "", "callsign": r.Author.Name, "team": "", "role": "", "takv": "Outrider", "uid": r.Author.UID})
+			p := marti.Contact{Callsign: r.Author.Name}
+			if i := slices.IndexFunc(contacts, func(p marti.Contact) bool { return p.UID == r.Author.UID }); i >= 0 {
+				p = contacts[i]
+			}
+			p.ShownUID = r.Author.UID
+			rows = append(rows, p.Row())
 		}
 	}
 	return c.json(http.StatusOK, rows)
@@ -249,105 +282,10 @@ func (c call) setRole() error {
 	return c.ok("com.bbn.marti.sync.model.MissionRole", to.view())
 }
 
-// invitee returns the person named in /invite/TYPE/INVITEE, and their current grant.
-func (c call) invitee() (Person, grant, error) {
-	if kind := strings.ToLower(c.args[0]); kind == "group" || kind == "team" {
-		return Person{}, grant{}, refuse(http.StatusBadRequest, "a mission is for the people of its room: invite them one by one, or make it without inviteOnly")
+// contacts lists the other users, or none if the host has no directory.
+func (s Service) contacts(ctx context.Context) ([]marti.Contact, error) {
+	if dir := marti.DirectoryOf(s.Host); dir != nil {
+		return dir.Contacts(ctx)
 	}
-	p, err := c.findPerson(c.args[1])
-	if err != nil {
-		return p, grant{}, err
-	}
-	grants, err := c.grants(c.ctx)
-	return p, grants[p.UID].decoded, err
-}
-
-// invite gives a person a role by invitation. It does nothing if the person already has a role
-// that is not marked as an invitation.
-func (c call) invite() error {
-	p, has, err := c.invitee()
-	if err != nil || has.Role != outsider && !has.Invited {
-		return err
-	}
-	to, err := roleOf(cmp.Or(c.param("role"), string(c.defaultRole())))
-	if err != nil {
-		return err
-	}
-	if ranks[to] > ranks[c.userRole] {
-		return refuse(http.StatusForbidden, "you can give no higher role than your own")
-	}
-	return c.put(c.ctx, roles, p.UID, grant{Role: to, Invited: true, Creator: c.creator()})
-}
-
-// uninvite withdraws an open invitation. Clients also delete their own user's invitation after
-// they have seen it. In that case the user keeps the role that the invitation gave.
-func (c call) uninvite() error {
-	p, has, err := c.invitee()
-	if err != nil || !has.Invited {
-		return err
-	}
-	if p.UID == c.s.Self().UID {
-		return c.put(c.ctx, roles, p.UID, grant{Role: has.Role})
-	}
-	if c.userRole == reader {
-		return refuse(http.StatusForbidden, "a read-only member cannot withdraw another's invitation")
-	}
-	if open, err := c.invitations(c.ctx, p.UID); err != nil || len(open) == 0 {
-		return err
-	}
-	return c.erase(c.ctx, roles, p.UID)
-}
-
-// invitations returns one person's open invitations, or everybody's if uid is empty. Subscribing
-// closes an invitation.
-func (m mission) invitations(ctx context.Context, uid string) ([]object, error) {
-	subscribed, err := m.subscriptions(ctx)
-	if err != nil {
-		return nil, err
-	}
-	inside := map[string]bool{}
-	for _, r := range subscribed {
-		inside[r.Author.UID] = true
-	}
-	list, err := liveRecords[grant](ctx, m.s, m.roomID(), m.space(roles))
-	out := []object{}
-	for _, g := range list {
-		if g.decoded.Invited && !inside[g.Key] && (uid == "" || g.Key == uid) {
-			out = append(out, object{
-				"missionName": m.Name, "missionGuid": m.guid(), "invitee": g.Key, "type": "clientUid", "creatorUid": g.decoded.Creator,
-				"createTime": stamp(g.Changed), "token": m.token(), "role": g.decoded.Role.view(),
-			})
-		}
-	}
-	return out, err
-}
-
-// invited responds with all open invitations to the mission.
-func (c call) invited() error {
-	list, err := c.invitations(c.ctx, "")
-	if err != nil {
-		return err
-	}
-	return c.ok("MissionInvitation", list)
-}
-
-// ownInvitations responds with the user's invitations, or with only the names of their missions.
-func (c call) ownInvitations(asNames bool) error {
-	all, err := c.s.missions(c.ctx)
-	if err != nil {
-		return err
-	}
-	out := []any{}
-	for _, m := range all {
-		list, err := m.invitations(c.ctx, c.s.Self().UID)
-		switch {
-		case err != nil:
-			return err
-		case len(list) > 0 && asNames:
-			out = append(out, m.Name)
-		case len(list) > 0:
-			out = append(out, list[0])
-		}
-	}
-	return c.ok("MissionInvitation", out)
+	return nil, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/marti"
 )
 
 // noticeTime is the time until a notice goes stale, as on TAK Server.
@@ -48,13 +50,34 @@ func (s Service) Take(ctx context.Context, device string, e cot.Event) error {
 		case e.Type == "t-x-d-d":
 			err = m.erase(ctx, marks, e.Find("link").Attr("uid"))
 		default:
-			err = m.putMark(ctx, e, markMeta{device, dest.Attr("path")})
+			err = m.takeMark(ctx, device, e, dest)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// takeMark stores an event from a stream. The mark keeps its place unless dest names another.
+func (m mission) takeMark(ctx context.Context, device string, e cot.Event, dest *cot.Element) error {
+	old, err := lookup[markMeta](ctx, m, marks, e.UID)
+	if err != nil {
+		return err
+	}
+	at := keptPlacement(old)
+	if layer := dest.Attr("path"); layer != "" && layer != at.Layer {
+		at.Layer, at.Order = layer, 0
+	}
+	err = m.putMark(ctx, e, markMeta{device, at})
+	if err != nil || dest.Attr("after") == "" {
+		return err
+	}
+	err = m.place(ctx, []string{e.UID}, at.Layer, dest.Attr("after"))
+	if errors.Is(err, errNoNode) || errors.Is(err, errBelowItself) { // the mark is stored, which matters more than its order
+		return nil
+	}
+	return err
 }
 
 // ChatRoom returns the room of the mission that a chat is addressed to.
@@ -138,7 +161,7 @@ func (s Service) Changed(ctx context.Context, it Item) error {
 		return nil
 	}
 	if r, ok := read[end](it); part == ends && ok && !it.gone() && isGUID(guid) {
-		m := mission{head{Name: r.decoded.Name, Texts: map[string]string{"tool": r.decoded.Tool}}, s, it}
+		m := mission{head: head{Name: r.decoded.Name, Texts: map[string]string{"tool": r.decoded.Tool}}, s: s, item: it}
 		s.Send(everyClient, m.notice("t-x-m-d", "DELETE", r.decoded.Creator))
 		return s.deleteOwnItems(ctx, place{it.In, guid})
 	}
@@ -150,7 +173,7 @@ func (s Service) Changed(ctx context.Context, it Item) error {
 }
 
 // partNotices are the types of the notices that only tell a client which part to fetch again.
-var partNotices = map[string]string{logs: "t-x-m-c-l", keywords: "t-x-m-c-k", layers: "t-x-m-c-h"}
+var partNotices = map[string]string{logs: "t-x-m-c-l", keywords: "t-x-m-c-k", layers: "t-x-m-c-h", placements: "t-x-m-c-h"}
 
 // changed notifies the user's clients of a changed item of this mission. part says what the
 // item stores: the mission's properties (heads), a role, a map object (marks), a file entry
@@ -191,7 +214,7 @@ func (m mission) changed(ctx context.Context, part string, it Item) error {
 		if r, ok := read[File](it); ok && (it.gone() || m.s.Here(ctx, m.roomID(), entryOf(r).File)) {
 			return m.notifySubscribers(ctx, "", m.fileNotice(r))
 		}
-	case logs, keywords, layers:
+	case logs, keywords, layers, placements:
 		return m.notifySubscribers(ctx, "", m.notice(partNotices[part], "CHANGE", it.Author.UID))
 	}
 	return nil
@@ -212,11 +235,13 @@ func (m mission) granted(g record[grant]) {
 // the file list of the room or of one of its missions.
 func (s Service) Arrived(ctx context.Context, in, name string, size int64) (kept bool, err error) {
 	fits := func(r record[File]) bool { return r.decoded.Name == name && r.decoded.Size == size }
-	own, err := liveRecords[File](ctx, s, in, roomsDrawer)
-	if err != nil {
-		return false, err
+	for _, space := range []string{roomsDrawer, marti.AttachmentSpace} {
+		own, err := liveRecords[File](ctx, s, in, space)
+		if err != nil {
+			return false, err
+		}
+		kept = kept || slices.ContainsFunc(own, fits)
 	}
-	kept = slices.ContainsFunc(own, fits)
 	all, err := s.missions(ctx)
 	for _, m := range all {
 		files, err := liveRecords[File](ctx, s, in, m.drawer().space)
