@@ -3,6 +3,7 @@ package atak
 import (
 	"context"
 	"encoding/json"
+	"hash/crc32"
 	"io"
 	"maps"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/atak/internal/marti"
 	"outrider/offline/typed"
 )
 
@@ -19,7 +21,7 @@ import (
 // that are on.
 
 // publicChannel is TAK's name for the public channel.
-const publicChannel = "__ANON__"
+const publicChannel = marti.Everybody
 
 // A channel is a conversation as TAK clients list it. The public channel has no conversation.
 type channel struct {
@@ -94,25 +96,51 @@ type channelRow struct {
 	Active    bool   `json:"active"`
 }
 
+// isActive reports whether clients show a channel as on. One that the user has not set follows the
+// public channel.
+func (r *groupIndex) isActive(ch channel) bool {
+	off, chosen := r.made.off.get(string(ch.in))
+	if !chosen {
+		off, _ = r.made.off.get("")
+	}
+	return !off
+}
+
+// Channel numbers lie in TAK Server's range. That of a room is derived from its id, because clients
+// store numbers and switch channels by them.
+const (
+	publicBitpos = 2
+	roomBitposes = 32000
+)
+
+// rows lists both directions of each channel.
+func (r *groupIndex) rows(ctx context.Context, now time.Time) (rows []channelRow, err error) {
+	list, err := r.channels(ctx)
+	taken := map[int]bool{}
+	for _, ch := range list {
+		bitpos := publicBitpos + int(crc32.ChecksumIEEE([]byte(ch.in))%roomBitposes) // the checksum of an empty id is 0
+		for taken[bitpos] {
+			bitpos++
+		}
+		taken[bitpos] = true
+		for _, direction := range []string{"IN", "OUT"} {
+			rows = append(rows, channelRow{ch.name, direction, now.UTC().Format(time.DateOnly), "SYSTEM", bitpos, r.isActive(ch)})
+		}
+	}
+	return rows, err
+}
+
 // listChannels answers GET /Marti/api/groups/all. A client that has cleared its map sets
 // sendLatestSA to get the whole map again.
 func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	if err := s.presetChannels(r.Context(), us); err != nil {
 		return err
 	}
-	list, err := us.groupIndex.channels(r.Context())
+	rows, err := us.groupIndex.rows(r.Context(), s.cfg.Now())
 	if err != nil {
 		return err
 	}
-	var rows []channelRow
-	public := us.groupIndex.hears(r.Context(), "")
-	for i, ch := range list {
-		off, chosen := us.groupIndex.made.off.get(string(ch.in))
-		for _, direction := range []string{"IN", "OUT"} {
-			rows = append(rows, channelRow{ch.name, direction, s.cfg.Now().UTC().Format(time.DateOnly), "SYSTEM", i + 2, !off && (chosen || public)})
-		}
-	}
-	if r.URL.Query().Get("sendLatestSA") == "true" {
+	if marti.QueryOf(r).Bool("sendLatestSA", false) {
 		for _, c := range us.clients.all() {
 			us.refresh(r.Context(), c)
 		}
@@ -131,13 +159,39 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSes
 		http.Error(w, "the body is not a list of groups, or has more than 1 MiB", http.StatusBadRequest)
 		return nil
 	}
-	list, err := us.groupIndex.channels(r.Context())
+	on := map[string]bool{}
+	for _, row := range rows {
+		on[row.Name] = on[row.Name] || row.Active
+	}
+	return s.switchChannels(r, us, on)
+}
+
+// setChannelsByNumber is like setChannels, for a list of the numbers of the channels that are on.
+func (s *Server) setChannelsByNumber(_ http.ResponseWriter, r *http.Request, us *userSession) error {
+	var numbers []int
+	if err := marti.ReadJSON(r.Body, &numbers); err != nil {
+		return err
+	}
+	rows, err := us.groupIndex.rows(r.Context(), s.cfg.Now())
 	if err != nil {
 		return err
 	}
 	on := map[string]bool{}
-	for _, row := range rows {
-		on[row.Name] = on[row.Name] || row.Active
+	for _, n := range numbers {
+		i := slices.IndexFunc(rows, func(row channelRow) bool { return row.Bitpos == n })
+		if i < 0 {
+			return marti.Invalid("you have no channel of that number: list the groups again")
+		}
+		on[rows[i].Name] = true
+	}
+	return s.switchChannels(r, us, on)
+}
+
+// switchChannels turns the named channels on and all others off.
+func (s *Server) switchChannels(r *http.Request, us *userSession, on map[string]bool) error {
+	list, err := us.groupIndex.channels(r.Context())
+	if err != nil {
+		return err
 	}
 	err = us.groupIndex.made.off.edit(func(off map[string]bool) {
 		maps.DeleteFunc(off, func(key string, _ bool) bool { return !strings.HasPrefix(key, presetKey) })
@@ -149,7 +203,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSes
 		return err
 	}
 	for _, c := range us.clients.all() {
-		if uid, _, _ := c.identity(); uid != r.URL.Query().Get("clientUid") {
+		if uid, _, _ := c.identity(); uid != marti.QueryOf(r).Get("clientUid") {
 			c.show(s.channelsChangedEvent())
 		}
 		us.refresh(r.Context(), c)

@@ -9,6 +9,7 @@ import (
 
 	"outrider/atak/datapkg"
 	"outrider/atak/depot"
+	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
 	"outrider/atak/stream"
 )
@@ -62,6 +63,9 @@ func statusOf(err error) int {
 	if no, ok := errors.AsType[*mission.Refusal](err); ok {
 		return no.Status
 	}
+	if _, ok := errors.AsType[marti.Invalid](err); ok {
+		return http.StatusBadRequest
+	}
 	for _, st := range statuses {
 		if errors.Is(err, st.is) {
 			return st.status
@@ -98,7 +102,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 
 // answer writes data in the JSON envelope that most Marti responses use.
 func (s *Server) answer(w http.ResponseWriter, kind string, data any) error {
-	return depot.WriteJSON(w, "application/json", map[string]any{"version": "3", "type": kind, "data": data, "nodeId": s.tag})
+	return depot.WriteJSON(w, "application/json", marti.Envelope(s.tag, kind, data))
 }
 
 func noContent(w http.ResponseWriter, _ *http.Request, _ *userSession) error {
@@ -112,37 +116,6 @@ func (s *Server) version(w http.ResponseWriter, _ *http.Request, _ *userSession)
 
 func (s *Server) versionConfig(w http.ResponseWriter, r *http.Request, _ *userSession) error {
 	return s.answer(w, "ServerConfig", map[string]string{"version": s.cfg.Version, "api": "3", "hostname": r.Host})
-}
-
-// clientEndPoints lists everybody the user can write to.
-func (s *Server) clientEndPoints(w http.ResponseWriter, r *http.Request, us *userSession) error {
-	people, err := contactsOf(r.Context(), us.user, us.self)
-	if err != nil {
-		return err
-	}
-	rows := []map[string]string{}
-	for _, p := range people {
-		status := "Disconnected"
-		if p.Keys {
-			status = "Connected"
-		}
-		rows = append(rows, map[string]string{
-			"callsign": p.Name, "uid": us.registry.uids.Shown(uidOf(p.ID)), "username": p.Name, "lastEventTime": us.directory.seen(p.ID).UTC().Format("2006-01-02T15:04:05.000Z"), "lastStatus": status,
-		})
-	}
-	return s.answer(w, "com.bbn.marti.remote.ClientEndpoint", rows)
-}
-
-func (s *Server) contacts(w http.ResponseWriter, r *http.Request, us *userSession) error {
-	people, err := contactsOf(r.Context(), us.user, us.self)
-	if err != nil {
-		return err
-	}
-	rows := []map[string]any{}
-	for _, p := range people {
-		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": append(us.people.Teams(p.ID), defaultTeam)[0], "role": "Team Member", "takv": "Outrider", "uid": us.registry.uids.Shown(uidOf(p.ID))})
-	}
-	return depot.WriteJSON(w, "application/json", rows)
 }
 
 func (s *Server) groupCache(w http.ResponseWriter, _ *http.Request, _ *userSession) error {

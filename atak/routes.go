@@ -2,8 +2,10 @@ package atak
 
 import (
 	"net/http"
+	"strings"
 
 	"outrider/atak/depot"
+	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
 )
 
@@ -30,10 +32,13 @@ func Routes() []Route {
 		{"GET /Marti/api/version/config", nil},
 		{"GET /Marti/api/clientEndPoints", nil},
 		{"GET /Marti/api/contacts/all", nil},
+		{"GET /Marti/api/subscriptions/all", nil},
 		{"GET /Marti/api/groups/all", nil},
 		{"PUT /Marti/api/groups/active", nil},
+		{"PUT /Marti/api/groups/activebits", nil},
 		{"GET /Marti/api/groups/groupCacheEnabled", nil},
 		{"GET /Marti/api/device/profile/connection", nil},
+		{"GET /Marti/api/device/profile/tool/{tool}", nil},
 		{tileRoute, objects},
 		{"GET /files/api/config", nil},
 		{"GET /Marti/files/api/config", nil},
@@ -46,19 +51,28 @@ func Routes() []Route {
 		{"GET /Marti/sync/{hash}/metadata", files},
 		{"PUT /Marti/api/sync/metadata/{hash}/{what}", files},
 		{"DELETE /Marti/sync/delete", nil},
+		{"GET /Marti/api/sync/search", files},
+		{"GET /Marti/api/files/metadata", files},
+		{"GET /Marti/api/files/metadata/count", files},
+		{"GET /Marti/api/files/{hash}", files},
+		{"DELETE /Marti/api/files/{hash}", nil},
 
-		// The lists are empty for a user who may not watch.
+		// The lists have no cameras for a user who may not watch.
 		{"GET /Marti/vcm", nil},
-		{"POST /Marti/vcm", nil},
+		{"POST /Marti/vcm", objects},
 		{"GET /Marti/api/video", nil},
-		{"POST /Marti/api/video", nil},
+		{"POST /Marti/api/video", objects},
 		{"GET /Marti/api/video/{uid}", nil},
+		{"PUT /Marti/api/video/{uid}", objects},
+		{"DELETE /Marti/api/video/{uid}", objects},
 
 		{mission.Prefix, objects},
 		{mission.Prefix + "/", objects},
 		{"GET /Marti/api/cot/xml/{uid}", positions},
 		{"GET /Marti/api/cot/xml/{uid}/all", positions},
 		{"GET /Marti/api/cot/sa", positions},
+		{"GET /Marti/api/cot", positions},
+		{"POST /Marti/api/cot", positions},
 		{"/Marti/ExportMissionKML", positions},
 		{"GET /Marti/TracksKML", positions},
 		{"POST /Marti/TracksKML", positions},
@@ -78,28 +92,37 @@ func (s *Server) handlers() map[string]sessionHandler {
 		"GET /Marti/api/version":                   s.version,
 		"GET /Marti/api/version/config":            s.versionConfig,
 		"GET /Marti/vcm":                           s.videoListXML,
-		"POST /Marti/vcm":                          refuseVideoAlias,
+		"POST /Marti/vcm":                          s.addVideosXML,
 		"GET /Marti/api/video":                     s.videoList,
-		"POST /Marti/api/video":                    refuseVideoAlias,
+		"POST /Marti/api/video":                    s.addVideos,
+		"PUT /Marti/api/video/{uid}":               s.replaceVideo,
+		"DELETE /Marti/api/video/{uid}":            deleteVideo,
 		"GET /Marti/api/video/{uid}":               s.videoByUID,
 		"GET /Marti/api/clientEndPoints":           s.clientEndPoints,
 		"GET /Marti/api/contacts/all":              s.contacts,
+		"GET /Marti/api/subscriptions/all":         s.subscriptions,
 		"GET /Marti/api/groups/all":                s.listChannels,
 		"PUT /Marti/api/groups/active":             s.setChannels,
+		"PUT /Marti/api/groups/activebits":         s.setChannelsByNumber,
 		"GET /Marti/api/groups/groupCacheEnabled":  s.groupCache,
 		"GET /Marti/api/device/profile/connection": s.deviceProfile,
+
+		"GET /Marti/api/device/profile/tool/{tool}": noContent, // plugins have no profiles here
 
 		tileRoute: mapTile,
 	}
 	for pattern, call := range depot.Calls() {
 		all[pattern] = func(w http.ResponseWriter, r *http.Request, us *userSession) error {
+			if r.Method != http.MethodGet && strings.Contains(pattern, "/sync/") { // a marker may name the file, or it may expire
+				defer signal(us.files.upkeep.due)
+			}
 			return call(us.files.depot(), w, r)
 		}
 	}
 	return all
 }
 
-// guard checks the policy before the first byte of a body is read.
+// guard checks the policy and the parameters before the first byte of a body is read.
 func (route Route) guard(next sessionHandler) sessionHandler {
 	return func(w http.ResponseWriter, r *http.Request, us *userSession) error {
 		user := us.files
@@ -110,6 +133,9 @@ func (route Route) guard(next sessionHandler) sessionHandler {
 				}
 				return err
 			}
+		}
+		if err := marti.Check(route.Pattern, marti.QueryOf(r)); err != nil {
+			return err
 		}
 		return next(w, r, us)
 	}

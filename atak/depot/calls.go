@@ -2,6 +2,7 @@ package depot
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"mime"
@@ -14,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"outrider/atak/datapkg"
-	"outrider/atak/mission"
+	"outrider/atak/internal/marti"
 )
 
 func (h Depot) filesConfig(w http.ResponseWriter, _ *http.Request) error {
@@ -23,11 +24,16 @@ func (h Depot) filesConfig(w http.ResponseWriter, _ *http.Request) error {
 
 // missionQuery returns the URL of a file if it has been uploaded already.
 func (h Depot) missionQuery(w http.ResponseWriter, r *http.Request) error {
-	f, err := h.Spool.Find(param(r, "hash"))
+	f, err := h.Spool.Find(hashOf(r))
 	if err != nil {
 		return err
 	}
 	return WriteText(w, "text/plain", urlOf(r, f))
+}
+
+// hashOf returns the hash in a request's path or query.
+func hashOf(r *http.Request) string {
+	return strings.ToLower(cmp.Or(r.PathValue("hash"), marti.QueryOf(r).Get("hash")))
 }
 
 func urlOf(r *http.Request, f Entry) string {
@@ -37,10 +43,7 @@ func urlOf(r *http.Request, f Entry) string {
 // missionUpload stores a data package in the spool, the user's encrypted file store. It
 // responds when the package is durable.
 func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
-	f, err := h.storeUploadAndReport(w, r, param(r, "filename"), param(r, "hash"), true)
-	if err == nil && param(r, "tool") == "public" {
-		err = h.publish(r.Context(), f)
-	}
+	f, err := h.receiveUpload(w, r, true)
 	if err != nil {
 		return err
 	}
@@ -48,33 +51,74 @@ func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
-	f, err := h.storeUploadAndReport(w, r, param(r, "name"), param(r, "hash"), false)
-	if err == nil && param(r, "tool") == "public" {
-		err = h.publish(r.Context(), f)
-	}
+	f, err := h.receiveUpload(w, r, false)
 	if err != nil {
 		return err
 	}
-	return WriteJSON(w, "text/json", metadataOf(f, h.Self()))
+	return WriteJSON(w, "text/json", describeFile(f, h.Self()).Metadata(0))
 }
 
-// storeUploadAndReport calls storeUpload, and reports a failure to the user in a chat message.
-func (h Depot) storeUploadAndReport(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
-	f, err := h.storeUpload(w, r, name, hash, isPackage)
+// receiveUpload stores an upload, and publishes it if it is meant for others. It reports a failure
+// to the user in a chat message.
+func (h Depot) receiveUpload(w http.ResponseWriter, r *http.Request, isPackage bool) (Entry, error) {
+	q := marti.QueryOf(r)
+	name := q.Get("name", "filename", "downloadPath")
+	if isPackage {
+		name = q.Get("filename", "name")
+	}
+	f, err := h.storeUpload(w, r, q, name, isPackage)
 	h.explain("“"+datapkg.FileName(name)+"” was not uploaded", err)
+	if err == nil && isForOthers(q, isPackage) {
+		err = h.publishToGroups(r.Context(), f)
+	}
 	return f, err
+}
+
+// isForOthers reports whether an upload is to be listed at once. TAK Server lists all that are not
+// private, but ATAK and iTAK upload without a tool before they send a file to one person. They then
+// name no group, and ATAK names no keyword. A mission's file is for those who may read the mission.
+func isForOthers(q marti.Query, isPackage bool) bool {
+	if q.Get("tool") == "private" || q.Get("missionName") != "" {
+		return false
+	}
+	return q.Get("tool") == "public" || len(q.Groups()) > 0 || isPackage && q.Get("keyword") != ""
+}
+
+// publishToGroups lists an upload in each group that it is for. f.Room has one line for each value
+// of the upload's parameter.
+func (h Depot) publishToGroups(ctx context.Context, f Entry) error {
+	groups, err := marti.GroupsOf(ctx, h.Host)
+	if err != nil {
+		return err
+	}
+	groups, err = marti.Audience(groups, strings.FieldsFunc(f.Room, func(r rune) bool { return r == '\n' }))
+	if err != nil {
+		return h.refuse("“" + f.Name + "” is on the server for your own devices only: " + err.Error() + ".")
+	}
+	for _, g := range groups {
+		f.Room = g.Name
+		err = cmp.Or(err, h.publish(ctx, f))
+	}
+	return err
 }
 
 // storeUpload stores the body of a request, which is either raw or a multipart form. If
 // isPackage is true, or the name or type is that of a zip file, it also checks that the file is
 // safe to unpack.
-func (h Depot) storeUpload(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
+func (h Depot) storeUpload(w http.ResponseWriter, r *http.Request, q marti.Query, name string, isPackage bool) (Entry, error) {
 	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // strip any directories
 	if name == "." || name == "/" || name == ".." || len(name) > maxFileName || !utf8.ValidString(name) {
 		return Entry{}, bad("a file needs a name of 1 to %d bytes", maxFileName)
 	}
 	if isPackage && !strings.Contains(name, ".") {
 		name += ".zip"
+	}
+	meta, err := marti.MetaOf(q, h.Now())
+	if err != nil {
+		return Entry{}, bad("%v", err)
+	}
+	if err := checkMediaType(cmp.Or(q.Get("mimetype"), PackageType)); err != nil {
+		return Entry{}, err
 	}
 	body, kind, err := bodyOf(w, r)
 	if err != nil {
@@ -86,14 +130,17 @@ func (h Depot) storeUpload(w http.ResponseWriter, r *http.Request, name, hash st
 	if kind == "" || kind == "application/octet-stream" {
 		kind = typeOf(name)
 	}
-	if strings.Contains(param(r, "keywords"), "missionpackage") && !strings.Contains(name, ".") { // as iTAK names its packages
+	if slices.Contains(meta.Keywords(), marti.PackageKeyword) && !strings.Contains(name, ".") { // as iTAK names its packages
 		name, kind = name+".zip", PackageType
 	}
-	f, err := h.Spool.add(Entry{Name: name, Type: kind, Creator: param(r, "creatorUid"), Tool: cmp.Or(param(r, "tool"), "public"), Room: param(r, "groups")}, hash, body)
+	f, err := h.Spool.add(Entry{
+		Name: name, Type: cmp.Or(q.Get("mimetype"), kind), Creator: q.Get("creatorUid"), Tool: cmp.Or(q.Get("tool"), "public"),
+		Room: strings.Join(q.Groups(), "\n"), Meta: meta,
+	}, q.Get("hash"), body)
 	if err != nil {
 		return f, err
 	}
-	if isPackage || isZip(Held{Name: name, Type: kind}) {
+	if isPackage || isZip(Held{Name: name, Type: f.Type}) {
 		if _, err := h.checkPackage(f); err != nil && !errors.Is(err, datapkg.ErrNoManifest) {
 			return f, errors.Join(err, h.Spool.remove(f.Hash))
 		}
@@ -163,18 +210,40 @@ func (b bodyReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// content sends a file, starting at the requested offset.
+// requestedFile finds the file that a request names by hash or uid, and copies it to the spool if necessary.
+func (h Depot) requestedFile(r *http.Request) (Entry, error) {
+	hash := hashOf(r)
+	if hash == "" {
+		found, err := h.findFile(r.Context(), "uid", marti.QueryOf(r).Get("uid"))
+		if err != nil {
+			return Entry{}, err
+		}
+		hash = found.Hash
+	}
+	f, err := h.file(r.Context(), hash)
+	if err == nil && f.Meta.Expired(h.Now()) {
+		_, err = h.findFile(r.Context(), "hash", hash) // the uploader may have extended it since it was copied
+	}
+	return f, err
+}
+
+// content sends a file, or the part that offset and length select.
 func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 	if err := allowCopying(w); err != nil { // a file that a room has saved must be copied to the spool first
 		return err
 	}
-	f, err := h.file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
+	f, err := h.requestedFile(r)
 	if err != nil {
 		return err
 	}
-	from, err := strconv.ParseInt(cmp.Or(param(r, "offset"), "0"), 10, 64)
-	if err != nil || from < 0 || from > f.Size {
+	q := marti.QueryOf(r)
+	from := q.Int("offset")
+	if from < 0 || from > f.Size {
 		return bad("offset must be 0 to the file's size")
+	}
+	length, status := f.Size-from, http.StatusOK
+	if n := q.Int("length"); n > 0 && n < length {
+		length, status = n, http.StatusPartialContent
 	}
 	file, err := h.Spool.open(f)
 	if err != nil {
@@ -184,14 +253,15 @@ func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 	head := w.Header()
 	head.Set("Content-Type", cmp.Or(f.Type, PackageType))
 	head.Set("X-Content-Type-Options", "nosniff")
-	head.Set("Content-Length", strconv.FormatInt(f.Size-from, 10))
+	head.Set("Content-Length", strconv.FormatInt(length, 10))
 	head.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Name}))
+	w.WriteHeader(status)
 	if r.Method == http.MethodHead {
 		return nil
 	}
 	rc := http.NewResponseController(w)
-	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from)) // the client detects a short body by Content-Length
-	return nil                                                                       // the header has been sent
+	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, length)) // the client detects a short body by Content-Length
+	return nil                                                                  // the header has been sent
 }
 
 // A pacedWriter gives each write of a download a new deadline.
@@ -205,88 +275,4 @@ func (p pacedWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return p.w.Write(b)
-}
-
-// metadataOf returns a file's metadata as the Marti API lists it.
-func metadataOf(f Entry, self mission.Person) map[string]any {
-	return map[string]any{
-		"UID": f.Hash, "Name": f.Name, "Hash": f.Hash, "PrimaryKey": "0", "SubmissionDateTime": f.At.UTC().Format("2006-01-02T15:04:05.000Z"),
-		"SubmissionUser": cmp.Or(f.Sender, self.Name), "CreatorUid": f.Creator, "Keywords": []string{"missionpackage"}, "MIMEType": f.Type,
-		"Size": strconv.FormatInt(f.Size, 10), "Tool": f.Tool, "EXPIRATION": "-1",
-	}
-}
-
-// search lists the files in the user's spool and in the saved files of their rooms.
-func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
-	own, err := h.Spool.list()
-	if err != nil {
-		return err
-	}
-	public, err := h.Missions().Public(r.Context())
-	if err != nil {
-		return err
-	}
-	var rows []map[string]any
-	for _, e := range public {
-		rows = append(rows, metadataOf(entryOf(e), e.Author))
-	}
-	for _, f := range own {
-		rows = append(rows, metadataOf(f, h.Self()))
-	}
-	tool := param(r, "tool")
-	uid := cmp.Or(param(r, "uid"), param(r, "hash"))
-	found := []map[string]any{}
-	seen := map[any]bool{}
-	for _, row := range rows {
-		if !seen[row["Hash"]] && (tool == "" || row["Tool"] == tool) && (uid == "" || row["Hash"] == uid) {
-			seen[row["Hash"]], row["PrimaryKey"] = true, strconv.Itoa(len(found)+1)
-			found = append(found, row)
-		}
-	}
-	return WriteJSON(w, "text/json", map[string]any{"resultCount": len(found), "results": found})
-}
-
-// remove deletes a file from the spool, and removes the user's own entries for it from the
-// rooms' saved files.
-func (h Depot) remove(_ http.ResponseWriter, r *http.Request) error {
-	hash := strings.ToLower(param(r, "hash"))
-	if _, _, err := h.describe(r.Context(), hash); err != nil {
-		return err
-	}
-	others, err := h.withdraw(r.Context(), hash)
-	if err = cmp.Or(err, h.Spool.remove(hash)); err == nil && others {
-		return &mission.Refusal{Status: http.StatusForbidden, Text: "only the user who uploaded it can remove it"}
-	}
-	return err
-}
-
-func (h Depot) metadata(w http.ResponseWriter, r *http.Request) error {
-	f, by, err := h.describe(r.Context(), r.PathValue("hash"))
-	if err != nil {
-		return err
-	}
-	return WriteJSON(w, "application/json", metadataOf(f, by))
-}
-
-// setMetadata sets a file's "tool", the Marti field that makes it public or private. Setting it
-// to public adds the file to a room's saved files. Other metadata is accepted and ignored,
-// because clients send it automatically.
-func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
-	b, err := io.ReadAll(io.LimitReader(r.Body, 257))
-	if err != nil || len(b) > 256 {
-		return bad("the value has more than 256 bytes")
-	}
-	f, err := h.Spool.Find(r.PathValue("hash"))
-	if err != nil || r.PathValue("what") != "tool" {
-		return err
-	}
-	if !slices.Contains([]string{"public", "private"}, string(b)) {
-		return bad("the tool is public or private")
-	}
-	// Clients mark every file that they send to somebody as private. Marking a file private
-	// therefore does not withdraw it if it was published.
-	if err := h.Spool.change(f.Hash, func(f *Entry) { f.Tool = string(b) }); err != nil || string(b) == "private" {
-		return err
-	}
-	return cmp.Or(allowCopying(w), h.publish(r.Context(), f))
 }

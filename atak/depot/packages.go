@@ -12,6 +12,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
+	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
 )
 
@@ -153,7 +154,7 @@ func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Even
 		}
 	}
 	defer func() { h.explain("Your package was not added to the mission", err) }()
-	f, err := h.storeUpload(w, r, "mission.zip", "", true)
+	f, err := h.storeUpload(w, r, marti.Query{}, "mission.zip", true)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,11 +7,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"outrider/atak/cot"
 	"outrider/atak/geo"
+	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
 )
 
@@ -49,7 +52,8 @@ func (h Depot) latestEvent(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h Depot) eventHistory(w http.ResponseWriter, r *http.Request) error {
-	span, err := mission.SpanOf(param(r, "secago"), param(r, "start"), param(r, "end"), h.Now())
+	q := marti.QueryOf(r)
+	span, err := mission.SpanOf(q.Get("secago"), q.Get("start"), q.Get("end"), h.Now())
 	if err != nil {
 		return err
 	}
@@ -57,28 +61,101 @@ func (h Depot) eventHistory(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	edges := len(q.Values("left", "bottom", "right", "top"))
+	if edges != 0 && edges != 4 {
+		return bad("an area needs left, bottom, right and top")
+	}
+	events = slices.DeleteFunc(events, func(e cot.Event) bool {
+		return edges > 0 && !isInArea(e.Point, q) || q.Bool("isFiltered", false) && !unitOrRoute.MatchString(e.Type)
+	})
 	return WriteText(w, "application/xml", string(mission.EventsXML(events)))
+}
+
+// unitOrRoute matches the types that the parameter isFiltered selects.
+var unitOrRoute = regexp.MustCompile(`^(a-[fnuh]|b-m-r)`)
+
+// isInArea reports whether a point is in a query's area, which may cross the antimeridian.
+func isInArea(p cot.Point, q marti.Query) bool {
+	left, right := q.Float("left"), q.Float("right")
+	inWidth := p.Lon >= left && p.Lon <= right || left > right && (p.Lon >= left || p.Lon <= right)
+	return inWidth && p.Lat >= q.Float("bottom") && p.Lat <= q.Float("top")
+}
+
+// latestEvents responds with the newest event of each uid in the body.
+func (h Depot) latestEvents(w http.ResponseWriter, r *http.Request) error {
+	var uids []string
+	if marti.ReadJSON(r.Body, &uids) != nil || len(uids) == 0 || len(uids) > mission.MaxContents {
+		return bad("the body is a JSON list of 1 to %d uids", mission.MaxContents)
+	}
+	all, err := h.events(r.Context(), "", mission.Span{})
+	if err != nil {
+		return err
+	}
+	newest := map[string]cot.Event{}
+	for _, e := range all {
+		newest[e.UID] = e
+	}
+	var events []cot.Event
+	for _, uid := range uids {
+		e, found := newest[uid]
+		if !found {
+			p, _ := h.Person(r.Context(), uid) // tracks have the uid of the person, not of the device
+			e, found = newest[p.UID]
+			e.UID = uid
+		}
+		if found {
+			events = append(events, e)
+		}
+	}
+	return WriteText(w, "application/xml", string(mission.EventsXML(events)))
+}
+
+// inGroups keeps the tracks of the members of some groups, and the objects shared in them. It keeps
+// everything if names is empty.
+func (h Depot) inGroups(ctx context.Context, features []geo.Feature, names []string) ([]geo.Feature, error) {
+	dir := h.Directory()
+	if len(names) == 0 {
+		return features, nil
+	}
+	if dir == nil {
+		return nil, bad("this server cannot select by groups")
+	}
+	groups, err := dir.Groups(ctx)
+	if err == nil {
+		groups, err = marti.Named(groups, names)
+	}
+	if err != nil {
+		return nil, err
+	}
+	uids, err := dir.UIDsIn(ctx, groups)
+	return slices.DeleteFunc(features, func(f geo.Feature) bool { return !uids[f.UID] }), err
 }
 
 // exportKML takes its parameters from the query or from a form.
 func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
-	r.Body = http.MaxBytesReader(w, r.Body, 16<<10)
-	if r.ParseForm() != nil {
-		return bad("the form is invalid, or has more than 16 KiB")
+	q := marti.QueryOf(r)
+	form, err := marti.ReadBody(r.Body)
+	q.AddForm(form)
+	if err = cmp.Or(err, marti.Check(r.Pattern, q)); err != nil {
+		return err
 	}
-	span, err := mission.SpanOf(r.Form.Get("secago"), r.Form.Get("startTime"), r.Form.Get("endTime"), h.Now())
+	span, err := mission.SpanOf(q.Get("secago"), q.Get("startTime"), q.Get("endTime"), h.Now())
 	if err != nil {
 		return err
 	}
-	features, things, err := h.tracksAndObjects(r.Context(), r.Form.Get("uid"), span)
+	features, things, err := h.tracksAndObjects(r.Context(), q.Get("uid"), span)
 	if err != nil {
 		return err
 	}
 	for _, e := range things {
 		features = append(features, geo.Of(e))
 	}
+	features, err = h.inGroups(r.Context(), features, q.Groups())
+	if err != nil {
+		return err
+	}
 	kml := geo.KML("Outrider", features)
-	if r.Form.Get("format") != "kmz" {
+	if !strings.EqualFold(q.Get("format"), "kmz") {
 		return WriteText(w, geo.KMLType, string(kml))
 	}
 	var b bytes.Buffer
