@@ -199,6 +199,9 @@ func TestMissionsAcrossACut(t *testing.T) {
 
 	roomsAreGroups(t, ctx, a, alice, bob)
 	pageAndTracks(t, ctx, a, b, alice, bob)
+	listsAndVideo(t, alice, bob)
+	filesAndAttachments(t, alice, bob)
+	checkEveryCallRan(t, alice, bob)
 }
 
 func missionPackage(t *testing.T) string {

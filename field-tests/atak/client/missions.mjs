@@ -19,17 +19,32 @@ tak.on('error', (err) => console.error(err));
 
 const point = (id, lat, properties) => CoT.from_geojson({ id, type: 'Feature', properties, geometry: { type: 'Point', coordinates: [11, lat] } });
 
+/** @type {Record<string, number>} How often each of the library's calls was made. */
+const runs = {};
+for (const [part, commands] of Object.entries(api).filter(([, value]) => value.api === api)) {
+    for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(commands)).filter((name) => name !== 'constructor')) {
+        const original = commands[name].bind(commands);
+        runs[`${part}.${name}`] = 0;
+        commands[name] = (...args) => {
+            runs[`${part}.${name}`]++;
+            return original(...args);
+        };
+    }
+}
+
 // What the library takes or gives that is no JSON.
 api.Test = {
     heard: () => heard,
+    runs: () => runs,
+    layerIsEmpty: async (mission, path) => api.MissionLayer.isEmpty((await api.MissionLayer.listAsPathMap(mission)).get(path)),
     logEntry: (id) => api.fetch(`/Marti/api/missions/logs/entries/${id}`, { method: 'GET' }), // MissionLog.get names no method, and fails before it asks
     position(uid, callsign, lat) {
         const cot = point(uid, lat, { type: 'a-f-G-U-C', how: 'm-g', callsign });
         cot.raw.event.detail.takv = { _attributes: { device: 'test', platform: 'node-tak', os: 'linux', version: '1' } };
         tak.write([cot]);
     },
-    mark(uid, callsign, dest) {
-        const cot = point(uid, 48.5, { type: 'a-h-G', callsign });
+    mark(uid, callsign, dest, attachments) {
+        const cot = point(uid, 48.5, { type: 'a-h-G', callsign, attachments });
         cot.addDest(dest);
         tak.write([cot]);
     },
