@@ -289,6 +289,10 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 // fill sets the options, archive user and members that q requests.
 func (d Service) fill(c *policy.Config, q NewConfig) error {
 	c.Rooms = withoutBridgeRooms(*c) // fillRooms adds those of the bridges that stay
+	q, err := d.withGatewayIDs(q)
+	if err != nil {
+		return err
+	}
 	if err := setSwitches(c, q); err != nil {
 		return err
 	}

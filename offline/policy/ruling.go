@@ -36,6 +36,9 @@ func (s State) Policy(user identity.UserID) Ruling {
 	r.Hardened = r.Hardened || s.Hardened()
 	r.RequireLock = r.RequireLock || s.Network().RequireLock
 	r.MayErase = s.MayErase(user)
+	if r.TAKGateways != "" && !s.allowsTAKGateways(user) {
+		r.TAKGateways = ""
+	}
 	if s.Lost { // disk damage has destroyed policies
 		r.Switches, r.KeepTracks = r.Stricter(whenLost), 0
 		// Erase nothing because of a rule that may have been withdrawn.

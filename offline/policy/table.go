@@ -49,6 +49,10 @@ type Switches struct {
 	TAKPreferences   string // see Preferences
 	NoTAKMaps        bool
 
+	// TAKGateways lists, with commas, the ids of the users who may forward the user's name, position
+	// and addressed messages to a TAK server.
+	TAKGateways string
+
 	// Logins. A number that is 0 sets no rule.
 	PasswordLength, PasswordClasses uint16 // minimums for a new password
 	LockoutAfter, EraseAfter        uint16 // consecutive wrong passwords on one node
@@ -134,6 +138,9 @@ var Table = []Switch{
 		Help: "an ATAK preference as KEY=VALUE; repeatable; none", Says: "the ATAK preferences are %s"},
 	{Name: "tak-maps", key: 45, field: forbids(func(c *Config) *bool { return &c.Switches.NoTAKMaps }),
 		Help: "on or off: the node's raster maps in TAK clients", Says: "TAK clients get no maps", may: "use the node's maps in TAK clients"},
+	{Name: "tak-gateway", key: 31, Privileged: true, field: gatewayUsers(func(c *Config) *string { return &c.Switches.TAKGateways }),
+		Help: "gateway users who connect the members to a TAK server, without end-to-end encryption; with commas; none",
+		Says: "names, positions and messages for a TAK server LEAVE END-TO-END ENCRYPTION at the gateway users %s"},
 	{Name: "read-receipts", key: 3, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoReadReceipts }),
 		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},
 	{Name: "confirm-within", key: 32, field: grace(func(c *Config) *time.Duration { return &c.Switches.ConfirmWithin }),

@@ -55,6 +55,7 @@ var examples = map[string][3]string{
 	"login-logo":       {pixel, "none", pixel},
 
 	"meshtastic-bridge": {"Aid@aaaaaaaa\nTown@bbbbbbbb", "Town@aaaaaaaa", "Aid@aaaaaaaa\nTown@aaaaaaaa"},
+	"tak-gateway":       {user(7).String(), user(8).String(), "none"},
 }
 
 func TestEverySwitchIsSignedReadAndJudged(t *testing.T) {

@@ -42,7 +42,7 @@ func givenOptions(c *cobra.Command) (map[string]string, error) {
 			}
 			value = base64.StdEncoding.EncodeToString(raw)
 		}
-		if err := s.Set(new(policy.Config), value); err != nil {
+		if err := s.Set(new(policy.Config), value); err != nil && s.Name != "tak-gateway" { // the node resolves its names
 			return nil, cli.UsageError("--%s %q: %v", s.Name, cli.Shorten(given), err)
 		}
 		asked[s.Name] = value
