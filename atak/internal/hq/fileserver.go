@@ -1,0 +1,170 @@
+package hq
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"mime/multipart"
+	"net"
+	"net/http"
+	"net/textproto"
+	"net/url"
+	"strings"
+	"time"
+
+	"outrider/atak/depot"
+)
+
+const (
+	stallTime = 2 * time.Minute // without progress, a transfer fails
+
+	errNoFile = Refusal("the TAK server does not have the file")
+)
+
+// A fileServer is a client of the server's HTTPS port. It contacts only that address, whatever URL
+// an offer or a redirect names.
+type fileServer struct {
+	address   string
+	transport *http.Transport
+	uploading table[bool] // hashes of this gateway's uploads that may still be public
+}
+
+func newFileServer(c Config, s Store) *fileServer {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		conn, err := c.DialFiles(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return stallConn{conn}, nil
+	}
+	return &fileServer{c.FilesAddress, &http.Transport{DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}, table[bool]{s, "hq/uploading"}}
+}
+
+// A stallConn fails when neither direction has progressed for stallTime.
+type stallConn struct{ net.Conn }
+
+func (c stallConn) Read(b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(stallTime)) // if it fails, so does the read
+	return c.Conn.Read(b)
+}
+
+func (c stallConn) Write(b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(stallTime))
+	return c.Conn.Write(b)
+}
+
+// A payload is the body of a request.
+type payload struct {
+	io.Reader
+	size      int64
+	mediaType string
+}
+
+func (fs *fileServer) open(ctx context.Context, method, path string, body payload) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "https://"+fs.address+"/Marti/"+path, body.Reader)
+	if err != nil {
+		return nil, err
+	}
+	if body.Reader != nil {
+		req.ContentLength = body.size
+		req.Header.Set("Content-Type", body.mediaType)
+	}
+	resp, err := fs.transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	status := resp.StatusCode
+	if status/100 == 2 {
+		return resp.Body, nil
+	}
+	resp.Body.Close()
+	switch {
+	case status == http.StatusNotFound:
+		return nil, errNoFile
+	case status >= 500, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests:
+		return nil, fmt.Errorf("the TAK server answers with status %d", status)
+	}
+	return nil, Refusal(fmt.Sprintf("the TAK server refuses the file with status %d", status))
+}
+
+// call makes a request whose answer is a line of text.
+func (fs *fileServer) call(ctx context.Context, method, path string, body payload) (string, error) {
+	r, err := fs.open(ctx, method, path, body)
+	if err != nil {
+		return "", err
+	}
+	defer r.Close()
+	line, err := io.ReadAll(io.LimitReader(r, 2048))
+	return strings.TrimSpace(string(line)), err
+}
+
+// upload stores a package as ATAK does before it sends an offer. Servers list a new upload for all
+// their clients, so it is then marked as private. A file that the server already had is not.
+func (fs *fileServer) upload(ctx context.Context, p Package, creator string) (share, error) {
+	where, err := fs.call(ctx, http.MethodGet, "sync/missionquery?hash="+p.Hash, payload{})
+	if errors.Is(err, errNoFile) {
+		fs.uploading.set(p.Hash, true)
+		query := url.Values{"hash": {p.Hash}, "filename": {p.Name}, "creatorUid": {creator}}
+		where, err = fs.call(ctx, http.MethodPost, "sync/missionupload?"+query.Encode(), formOf(p))
+	}
+	if _, ours := fs.uploading.get(p.Hash); ours && err == nil {
+		const private = "private"
+		_, err = fs.call(ctx, http.MethodPut, "api/sync/metadata/"+p.Hash+"/tool", payload{strings.NewReader(private), int64(len(private)), "text/plain"})
+	}
+	if _, refused := errors.AsType[Refusal](err); err == nil || refused {
+		fs.uploading.delete(p.Hash)
+	}
+	if !strings.HasPrefix(where, "http") {
+		where = "https://" + fs.address + "/Marti/sync/content?hash=" + p.Hash
+	}
+	return share{p.Name, p.Hash, p.Size, where}, err
+}
+
+func formOf(p Package) payload {
+	var frame bytes.Buffer // writing to it cannot fail
+	form := multipart.NewWriter(&frame)
+	_, _ = form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {multipart.FileContentDisposition("assetfile", p.Name)}, "Content-Type": {depot.PackageType}})
+	head := frame.Len()
+	_ = form.Close()
+	b := frame.Bytes()
+	return payload{io.MultiReader(bytes.NewReader(b[:head]), p, bytes.NewReader(b[head:])), int64(len(b)) + p.Size, form.FormDataContentType()}
+}
+
+// download opens a file. Its reader ends with an error unless the content has the hash.
+func (fs *fileServer) download(ctx context.Context, sha string) (io.ReadCloser, error) {
+	body, err := fs.open(ctx, http.MethodGet, "sync/content?hash="+url.QueryEscape(sha), payload{})
+	if err != nil {
+		return nil, err
+	}
+	return &verifier{ReadCloser: body, want: sha, sum: sha256.New()}, nil
+}
+
+type verifier struct {
+	io.ReadCloser
+	want string
+	sum  hash.Hash
+	size int64
+}
+
+// errInterrupted replaces io.ErrUnexpectedEOF, which a caller of io.ReadFull takes for a short last block.
+var errInterrupted = errors.New("the download was interrupted")
+
+func (v *verifier) Read(b []byte) (int, error) {
+	n, err := v.ReadCloser.Read(b)
+	v.sum.Write(b[:n])
+	v.size += int64(n)
+	switch {
+	case v.size > depot.MaxPackage:
+		return 0, Refusal(fmt.Sprintf("the file has more than %d MiB", depot.MaxPackage>>20))
+	case err == io.EOF && !strings.EqualFold(hex.EncodeToString(v.sum.Sum(nil)), v.want):
+		return 0, Refusal("the file on the TAK server is not the one that was offered")
+	case err != nil && err != io.EOF:
+		return 0, errInterrupted
+	}
+	return n, err
+}

@@ -1,0 +1,308 @@
+package hq
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/stream"
+	"outrider/atak/tak"
+	"outrider/field-tests/takserver"
+)
+
+var (
+	alice   = party{"OUTRIDER-a", "alice"}
+	bob     = party{"OUTRIDER-b", "bob"}
+	command = party{"ANDROID-c", "COMMAND"}
+)
+
+// A fakeNode is a gateway user in memory, with a feed that can be cut.
+type fakeNode struct {
+	name   string
+	server *takserver.Server
+	*Gateway
+	stop func()
+
+	mu       sync.Mutex
+	members  []Member
+	messages []Message
+	tables   map[string]map[string]string
+	log      []string
+	noFiles  bool
+}
+
+func (n *fakeNode) lock() func() {
+	n.mu.Lock()
+	return n.mu.Unlock
+}
+
+func (n *fakeNode) Self() string { return n.name }
+func (n *fakeNode) Ended() bool  { return false }
+func (n *fakeNode) Store() Store { return n }
+
+func (n *fakeNode) Get(table, key string) string { return n.All(table)[key] }
+
+func (n *fakeNode) All(table string) map[string]string {
+	defer n.lock()()
+	return maps.Clone(n.tables[table])
+}
+
+func (n *fakeNode) SetAll(table string, values map[string]string) {
+	defer n.lock()()
+	if n.tables[table] == nil {
+		n.tables[table] = map[string]string{}
+	}
+	maps.Copy(n.tables[table], values)
+}
+
+func (n *fakeNode) Members(context.Context) ([]Member, error) {
+	defer n.lock()()
+	return slices.Clone(n.members), nil
+}
+
+func (n *fakeNode) Allows(uid string) (member, positions bool) {
+	defer n.lock()()
+	member = slices.ContainsFunc(n.members, func(m Member) bool { return m.UID == uid })
+	return member, member
+}
+
+func (n *fakeNode) history() []Message {
+	defer n.lock()()
+	return slices.Clone(n.messages)
+}
+
+func (n *fakeNode) History(_ context.Context, visit func(Message)) error {
+	for _, m := range n.history() {
+		visit(m)
+	}
+	return nil
+}
+
+func (n *fakeNode) Message(_ context.Context, id string) (Message, error) {
+	for _, m := range n.history() {
+		if m.ID == id {
+			return m, nil
+		}
+	}
+	return Message{ID: id}, ErrGone
+}
+
+func hashOf(s string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s))) }
+
+func (n *fakeNode) Package(_ context.Context, id, name string) (Package, error) {
+	return Package{io.NopCloser(strings.NewReader(id)), name, hashOf(id), int64(len(id))}, nil
+}
+
+func (n *fakeNode) note(words ...any) error {
+	defer n.lock()()
+	n.log = append(n.log, fmt.Sprintln(words...))
+	return nil
+}
+
+func (n *fakeNode) Confirm(_ context.Context, id string, read bool) error {
+	return n.note("confirm", id, read)
+}
+
+func (n *fakeNode) SendText(ctx context.Context, member, text, once string) (string, error) {
+	if _, err := n.Message(ctx, once); err == nil {
+		return once, nil
+	}
+	n.receive(Message{ID: once, Peer: member, Text: text, Out: true, File: strings.Contains(text, ".zip")})
+	return once, n.note(member, text)
+}
+
+func (n *fakeNode) SendFile(ctx context.Context, member, name, _, once string, r io.Reader) (string, error) {
+	body, err := io.ReadAll(r)
+	if err != nil {
+		return "", err
+	}
+	return n.SendText(ctx, member, name+" "+string(body), once)
+}
+
+func (n *fakeNode) SendObject(_ context.Context, member string, e cot.Event) error {
+	return n.note(member, "object", e.UID)
+}
+
+func (n *fakeNode) SendContacts(_ context.Context, member string, callsigns []string) error {
+	return n.note(member, "contacts", callsigns)
+}
+
+func (n *fakeNode) receive(m Message) {
+	defer n.lock()()
+	m.Version, m.Sent = m.ID, time.Now()
+	n.messages = append(n.messages, m)
+	n.Changed(m.ID)
+}
+
+// change edits the messages that contain a text.
+func (n *fakeNode) change(text string, edit func(*Message)) {
+	defer n.lock()()
+	for i, m := range n.messages {
+		if strings.Contains(m.Text, text) {
+			edit(&n.messages[i])
+			n.Changed(m.ID)
+		}
+	}
+}
+
+func (n *fakeNode) lines() []string {
+	defer n.lock()()
+	return slices.Clone(n.log)
+}
+
+func newNode(t *testing.T, s *takserver.Server, name string) *fakeNode {
+	n := &fakeNode{name: name, server: s, tables: map[string]map[string]string{}, members: []Member{{alice.UID, alice.Callsign, true}, {bob.UID, bob.Callsign, true}}}
+	n.start(t)
+	return n
+}
+
+func dial(s *takserver.Server) net.Conn {
+	near, far := net.Pipe()
+	go s.Serve(far)
+	return near
+}
+
+func (n *fakeNode) dialFiles(context.Context) (net.Conn, error) {
+	defer n.lock()()
+	if n.noFiles {
+		return nil, errors.New("unreachable")
+	}
+	near, far := net.Pipe()
+	go func() {
+		defer far.Close()
+		if req, err := http.ReadRequest(bufio.NewReader(far)); err == nil {
+			w := httptest.NewRecorder()
+			n.server.ServeHTTP(w, req)
+			_ = w.Result().Write(far)
+		}
+	}()
+	return near, nil
+}
+
+// start runs a new Gateway on the node's stored state.
+func (n *fakeNode) start(t *testing.T) {
+	tag := func(e cot.Event) cot.Event {
+		e.Detail = append(slices.Clip(e.Detail), cot.E("tag"))
+		return e
+	}
+	g := New(Config{
+		Open: func(context.Context) (Host, error) { return n, nil }, Room: func(context.Context) string { return "room" },
+		Dial: func(context.Context) (net.Conn, error) { return dial(n.server), nil }, DialFiles: n.dialFiles, FilesAddress: "server.test:8443",
+		Tag: tag, IsTagged: func(e *cot.Event) bool { return e.Find("tag") != nil }, Losses: new(stream.Losses),
+	})
+	n.Gateway = g
+	ctx, cancel := context.WithCancel(t.Context())
+	out := g.Connected()
+	feed := newDevice(t, n.server, func(e cot.Event) {
+		g.Hear(ctx, e)
+		if e.Type == typeChat {
+			g.Relay(Broadcast{Key: e.UID, Forward: func() { _ = n.note("room", e.Find("remarks").Text) }})
+		}
+	})
+	var all sync.WaitGroup
+	all.Go(func() { g.Run(ctx) })
+	all.Go(func() {
+		for {
+			select {
+			case e := <-out:
+				feed.send(tag(e))
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	n.stop = func() {
+		cancel()
+		feed.Close()
+		all.Wait()
+	}
+	t.Cleanup(n.stop)
+}
+
+// A device is a client of the server.
+type device struct {
+	net.Conn
+	mu  sync.Mutex
+	got []string
+}
+
+func newDevice(t *testing.T, s *takserver.Server, hear func(cot.Event)) *device {
+	d := &device{Conn: dial(s)}
+	t.Cleanup(func() { d.Close() })
+	go func() {
+		for in := tak.NewReader(d); ; {
+			m, err := in.Next()
+			if err != nil {
+				return
+			}
+			d.mu.Lock()
+			d.got = append(d.got, string(m.Data))
+			d.mu.Unlock()
+			e, _, _ := stream.Parse(m)
+			hear(e)
+		}
+	}()
+	return d
+}
+
+func (d *device) send(e cot.Event) { _, _ = d.Write(tak.AppendDocument(nil, e.XML())) }
+
+func (d *device) lines() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.got)
+}
+
+// stay lets virtual time pass, while the device reports its position as COMMAND.
+func (d *device) stay(span time.Duration) {
+	for end := time.Now().Add(span); time.Now().Before(end); time.Sleep(5 * time.Second) {
+		synctest.Wait()
+		d.send(presenceEvent(command, cot.Event{}))
+	}
+	synctest.Wait()
+}
+
+const moment = 10 * time.Second
+
+func newCommand(t *testing.T, s *takserver.Server) *device {
+	d := newDevice(t, s, func(cot.Event) {})
+	d.stay(moment)
+	return d
+}
+
+// expect counts the lines that contain all parts.
+func expect(t *testing.T, lines []string, want int, parts ...string) {
+	t.Helper()
+	got := slices.DeleteFunc(lines, func(line string) bool {
+		return slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) })
+	})
+	if len(got) != want {
+		t.Errorf("got %d of %q, want %d: %q", len(got), parts, want, got)
+	}
+}
+
+// onBothServers runs a test in virtual time, with one gateway and COMMAND connected.
+func onBothServers(t *testing.T, test func(*testing.T, *fakeNode, *device)) {
+	for name, goatak := range map[string]bool{"TAK Server": false, "goatak": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &takserver.Server{Goatak: goatak}
+				test(t, newNode(t, s, "tower"), newCommand(t, s))
+			})
+		})
+	}
+}
