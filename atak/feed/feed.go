@@ -10,6 +10,9 @@
 //   - A feed cannot impersonate a user of the network, and reaches only its group.
 //   - A feed's settings bound its mesh traffic, whatever it receives.
 //
+// A server feed with a [Connection] also carries contacts, direct chat and files, under a policy
+// option of their own: see package atak/internal/hq.
+//
 // The package reaches users and the mesh only through [Node] and [Group].
 package feed
 
@@ -19,9 +22,11 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/hq"
 	"outrider/atak/stream"
 )
 
@@ -87,6 +92,10 @@ type Feed struct {
 	Pins   string      // directory for the servers' pinned keys; empty means Dir
 	Losses *stream.Losses
 	Log    *slog.Logger
+
+	// Connection, if not nil, replaces the files that a server feed's Spec names.
+	Connection *Connection
+	people     atomic.Pointer[hq.Gateway] // set while a feed with a Connection runs
 
 	mu    sync.Mutex
 	fault string // see Fault
@@ -154,7 +163,7 @@ func (f *Feed) Fault() string {
 // look checks the feed's group, records any fault, and returns the group's id.
 func (f *Feed) look(ctx context.Context, g Group) (id string) {
 	id, clear, err := g.Look(ctx)
-	if err == nil && f.Out && !clear {
+	if err == nil && f.Out && !clear && f.Connection == nil { // a Connection's room may be meant only to receive
 		err = errNotClear
 	}
 	if ctx.Err() == nil {

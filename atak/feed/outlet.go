@@ -43,7 +43,7 @@ func (f *Feed) newOutlet(onEvent func(Word)) *outlet {
 	hear := func(w Word) {
 		if w.Clear {
 			onEvent(w)
-		} else if !o.wasImported(&w.Event) {
+		} else if f.Connection == nil && !o.wasImported(&w.Event) {
 			f.Losses.Add(kindOf(&w.Event), stream.Forbidden, 1)
 		}
 	}
@@ -137,14 +137,21 @@ func (o *outlet) mayExport(ctx context.Context, j job) bool {
 	return false
 }
 
-// tagged returns an event with the flow tag (CoT's mark of a forwarding server) by which every
-// node recognises an export. It removes the flow tags that identify individual nodes.
+// tagged returns a broadcast: the event with the flow tag, and without its addressees.
 func tagged(e cot.Event) cot.Event {
+	e = withFlowTag(e)
+	e.Detail = slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return d.Name == "marti" })
+	return e
+}
+
+// withFlowTag returns an event with the flow tag (CoT's mark of a forwarding server) by which every
+// node recognises an export. It removes the flow tags that identify individual nodes.
+func withFlowTag(e cot.Event) cot.Event {
 	tags := cot.E("_flow-tags_")
 	if old := e.Find(tags.Name); old != nil {
 		tags.Attrs = slices.DeleteFunc(slices.Clone(old.Attrs), isOurTag)
 	}
 	tags.Attrs = append(tags.Attrs, cot.Attr{Name: ourTag + "gateway", Value: e.Time.UTC().Format(time.RFC3339)})
-	e.Detail = append(slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool { return d.Name == tags.Name || d.Name == "marti" }), tags)
+	e.Detail = append(slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool { return d.Name == tags.Name }), tags)
 	return e
 }

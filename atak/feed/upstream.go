@@ -34,12 +34,16 @@ func (f *Feed) upstream(ctx context.Context) {
 	var o *outlet
 	o = f.newOutlet(func(w Word) {
 		if j, ok := o.prepareExport(w); ok {
-			o.queue(j)
+			o.export(j, false)
 		}
 	})
 	var workers sync.WaitGroup
 	defer o.group.Close()
 	defer workers.Wait()
+	if g := o.newGateway(); g != nil {
+		f.people.Store(g)
+		workers.Go(func() { g.Run(ctx) })
+	}
 	workers.Go(func() { o.run(ctx) })
 	workers.Go(func() { // keeps the gateway user's session open, or no events would arrive
 		every(ctx, lookTime, func() { _, _, _ = o.group.Look(ctx) })
@@ -77,11 +81,18 @@ func (o *outlet) connect(ctx context.Context) error {
 	})
 	// Only an event from the server shows that it has accepted our certificate.
 	accepted := sync.OnceFunc(func() {
+		if g := o.people.Load(); g != nil {
+			events := g.Connected()
+			workers.Go(func() {
+				defer g.Disconnected()
+				writeAll(ctx, events, write)
+			})
+		}
 		workers.Go(func() { every(ctx, lookTime, func() { o.look(ctx, o.group) }) })
 		workers.Go(func() {
 			every(ctx, repeatTime, func() {
 				for _, j := range o.activeAlerts() {
-					o.queue(j)
+					o.export(j, true)
 				}
 			})
 		})
@@ -95,19 +106,18 @@ func (o *outlet) connect(ctx context.Context) error {
 	})
 	err = o.events(stream.Patient(conn, silentTime), nil, func(j job) {
 		accepted()
-		if o.admit(&j) {
-			o.noteImported(&j.Event)
-			o.show(j)
-			o.carry(j)
-		}
+		o.fromServer(ctx, j)
 	})
 	return fmt.Errorf("the connection to the server has ended: %w", err)
 }
 
-func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
+func (f *Feed) dial(ctx context.Context) (net.Conn, error) { return f.dialAt(ctx, f.Remote) }
+
+// dialAt connects to one of the server's ports.
+func (f *Feed) dialAt(ctx context.Context, address string) (net.Conn, error) {
 	plain := egress.Dialer(net.Dialer{Timeout: dialTime})
 	if f.Way == PlainServer {
-		return plain.DialContext(ctx, "tcp", f.Remote)
+		return plain.DialContext(ctx, "tcp", address)
 	}
 	pin, err := f.pin()
 	if err != nil {
@@ -117,7 +127,7 @@ func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := (&tls.Dialer{NetDialer: plain, Config: conf}).DialContext(ctx, "tcp", f.Remote)
+	conn, err := (&tls.Dialer{NetDialer: plain, Config: conf}).DialContext(ctx, "tcp", address)
 	if err != nil || pin != "" {
 		return conn, err
 	}
@@ -129,9 +139,11 @@ func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
-// clientTLS reads the certificate files on each call, so that they can be renewed while the node runs.
-func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
-	var failed error
+// credentials reads the certificate files on each call, so that they can be renewed while the node runs.
+func (f *Feed) credentials() (own, trust []byte, password string, failed error) {
+	if c := f.Connection; c != nil {
+		return c.Cert, c.Trust, "", nil
+	}
 	read := func(path string) []byte {
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(f.Dir, path)
@@ -140,22 +152,36 @@ func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 		failed = errors.Join(failed, err)
 		return b
 	}
-	own := read(f.Cert)
-	trust := read(f.Trust)
-	password := "atakatak"
+	own = read(f.Cert)
+	trust = read(f.Trust)
+	password = usualPassword
 	if f.PasswordFile != "" {
 		password = strings.TrimRight(string(read(f.PasswordFile)), "\r\n")
 	}
-	if failed != nil {
-		return nil, failed
+	return own, trust, password, failed
+}
+
+func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
+	own, trust, password, err := f.credentials()
+	if err != nil {
+		return nil, err
 	}
 	cert, err := keyPair(own, password)
 	if err != nil {
 		return nil, fmt.Errorf("%s holds no certificate with its key: %w", f.Cert, err)
 	}
-	roots, err := authorities(trust, password)
+	roots, err := trustedCertificates(trust, password)
 	if err != nil {
 		return nil, fmt.Errorf("%s holds no certificates: %w", f.Trust, err)
+	}
+	return f.serverTLS(cert, roots, pin), nil
+}
+
+// serverTLS returns the configuration that verifies the server, and presents cert.
+func (f *Feed) serverTLS(cert tls.Certificate, trusted []*x509.Certificate, pin string) *tls.Config {
+	roots := x509.NewCertPool()
+	for _, c := range trusted {
+		roots.AddCert(c)
 	}
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS12,
@@ -174,11 +200,14 @@ func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 				return err
 			}
 			if shown := pinOf(s.PeerCertificates[0]); pin != "" && shown != pin && (f.Pin != "" || !onlyForServers(s.PeerCertificates[0])) {
+				if f.Connection != nil {
+					return fmt.Errorf("%w; if its admin confirms the new key, connect again with --pin %s", errOtherKey, shown)
+				}
 				return fmt.Errorf("%w; if its admin confirms the new key, set pin=%s on the feed", errOtherKey, shown)
 			}
 			return nil
 		},
-	}, nil
+	}
 }
 
 func isPEM(b []byte) bool { return bytes.Contains(b, []byte("-----BEGIN ")) }
@@ -196,19 +225,4 @@ func keyPair(b []byte, password string) (tls.Certificate, error) {
 		cert.Certificate = append(cert.Certificate, c.Raw)
 	}
 	return cert, nil
-}
-
-func authorities(b []byte, password string) (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	if isPEM(b) && pool.AppendCertsFromPEM(b) {
-		return pool, nil
-	}
-	list, err := pkcs12.DecodeTrustStore(b, password)
-	if err != nil {
-		return nil, fmt.Errorf("%w; write it as PEM: openssl pkcs12 -legacy -nokeys -in FILE", err)
-	}
-	for _, c := range list {
-		pool.AddCert(c)
-	}
-	return pool, nil
 }

@@ -1,0 +1,111 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"outrider/atak/cot"
+	"outrider/atak/internal/hq"
+	"outrider/atak/stream"
+)
+
+// A gatewayGroup is a Group whose user can run an hq.Gateway.
+type gatewayGroup interface {
+	// Attach passes the user's direct messages and the positions to g, until the Group is closed.
+	Attach(g *hq.Gateway)
+	Host(context.Context) (hq.Host, error)
+}
+
+// Status describes a feed that has a Connection.
+type Status struct {
+	Connected  bool
+	Pin, Fault string
+	// Members are the users whose policy names the gateway user, and Online those whom this feed
+	// has connected to the server. Waiting counts unconfirmed texts and files.
+	Members, Online, Contacts, Waiting int
+}
+
+// Status returns the state of a feed that has a Connection.
+func (f *Feed) Status() Status {
+	var s hq.Status
+	if g := f.people.Load(); g != nil {
+		s = g.Status()
+	}
+	pin, _ := f.pin() // an error is the feed's fault
+	return Status{s.Connected, pin, cmp.Or(f.Fault(), s.Fault), s.Members, s.Online, s.Contacts, s.Waiting}
+}
+
+// newGateway returns the part of a feed that carries contacts, or nil unless the feed has a Connection.
+func (o *outlet) newGateway() *hq.Gateway {
+	user, ok := o.group.(gatewayGroup)
+	if o.Connection == nil || !ok {
+		return nil
+	}
+	files := o.atPort(o.Connection.FilesPort)
+	g := hq.New(hq.Config{
+		Open: user.Host, Dial: o.dial, FilesAddress: files, Tag: withFlowTag, IsTagged: fromANode, Losses: o.Losses,
+		DialFiles: func(ctx context.Context) (net.Conn, error) { return o.dialAt(ctx, files) },
+		Room: func(ctx context.Context) string {
+			id, _, _ := o.group.Look(ctx) // the feed reports the error
+			return id
+		},
+	})
+	user.Attach(g)
+	return g
+}
+
+// export queues one of the group's events for the server, unless another gateway does. A
+// repetition is not worth keeping for later.
+func (o *outlet) export(j job, isRepetition bool) {
+	g := o.people.Load()
+	if g == nil {
+		o.queue(j)
+		return
+	}
+	b := hq.Broadcast{Track: isRepetition || stream.IsPosition(&j.Event), Size: j.size, Forward: func() { o.queue(j) }}
+	if j.Type == chatType { // a repeated object changes nothing at the server
+		b.Key = j.UID
+	}
+	g.Relay(b)
+}
+
+// fromServer imports an event from the server, unless another gateway does.
+func (o *outlet) fromServer(ctx context.Context, j job) {
+	g := o.people.Load()
+	j.Detail = slices.DeleteFunc(j.Detail, func(d cot.Element) bool { return d.Name == hq.ContactMark })
+	if g != nil {
+		g.Hear(ctx, j.Event)
+		if strings.HasPrefix(subjectUID(&j.Event), ourUID) || kindOf(&j.Event) == stream.File {
+			return // the server reports members' disconnections, and each member gets a file that is for all
+		}
+		if hq.IsContact(&j.Event) {
+			j.Detail = append(slices.Clip(j.Detail), cot.E(hq.ContactMark))
+		}
+	}
+	if !o.admit(&j) {
+		return
+	}
+	o.noteImported(&j.Event)
+	o.show(j)
+	if g == nil {
+		o.carry(j)
+		return
+	}
+	g.Relay(hq.Broadcast{Key: fmt.Sprint(versionOf(&j.Event), j.Time.UnixMilli()), Track: stream.IsPosition(&j.Event), Size: j.size, Forward: func() { o.carry(j) }})
+}
+
+// writeAll writes a gateway's events to the server, until ctx ends.
+func writeAll(ctx context.Context, events <-chan cot.Event, write func(cot.Event) bool) {
+	for {
+		select {
+		case e := <-events:
+			write(withFlowTag(e))
+		case <-ctx.Done():
+			return
+		}
+	}
+}
