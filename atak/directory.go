@@ -240,3 +240,9 @@ func contactsOf(ctx context.Context, u User, self Person) ([]Person, error) {
 	people, err := u.People(ctx)
 	return slices.DeleteFunc(people, func(p Person) bool { return p.ID == self.ID || p.Archive }), err
 }
+
+// usersOf is like contactsOf, without the people at an outside TAK server.
+func usersOf(ctx context.Context, u User, self Person) ([]Person, error) {
+	people, err := contactsOf(ctx, u, self)
+	return slices.DeleteFunc(people, func(p Person) bool { return IsRemote(p.In) }), err
+}

@@ -196,7 +196,7 @@ func (ps *positionSender) audience(ctx context.Context) (groups, people []Person
 		}
 		return groups, nil, err
 	}
-	people, err = contactsOf(ctx, ps.user, ps.self)
+	people, err = usersOf(ctx, ps.user, ps.self)
 	people = slices.DeleteFunc(people, func(p Person) bool {
 		return !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
 	})

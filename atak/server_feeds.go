@@ -14,6 +14,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/feed"
+	"outrider/atak/internal/hq"
 	"outrider/atak/object"
 	"outrider/atak/pki"
 	"outrider/atak/stream"
@@ -50,6 +51,8 @@ type gates struct {
 	env      *environment
 	sessions sessionSource
 	ids      *recentByID[MessageID] // the original ids of chats whose id the method rename changed, by user and new id
+
+	attached atomic.Pointer[feedGroup] // the feed that carries contacts, if any
 
 	mu      sync.Mutex
 	outlets map[*feedGroup]bool  // the feeds that forward a group's traffic out of the network
@@ -227,9 +230,13 @@ func (g *gates) listening(user PersonID, in ConversationID) (out []*feedGroup) {
 
 // messageToFeeds passes a message in one of the gateway user's groups to the feeds that forward it.
 func (s *Server) messageToFeeds(user PersonID, m Message) {
+	s.gates.Load().toGateway(user, m)
 	for _, gu := range s.gates.Load().listening(user, m.Group.In) {
 		if m.Out {
 			m.Peer = gu.place.Load().user
+		}
+		if gu.isFromGateway(m.Peer.ID) || m.Kind == Place && gu.gateway.Load() != nil { // only its members' positions leave
+			continue
 		}
 		e, ok := s.eventOf(m)
 		fresh := m.Unread || m.Out && !m.Delivered
@@ -249,7 +256,7 @@ func (s *Server) messageToFeeds(user PersonID, m Message) {
 // itemToFeeds passes a map object in one of the gateway user's groups to the feeds that forward it.
 func (s *Server) itemToFeeds(user PersonID, it Item) {
 	for _, gu := range s.gates.Load().listening(user, it.In) {
-		if e, ok := s.objectEvent(it); ok {
+		if e, ok := s.objectEvent(it); ok && !gu.isFromGateway(it.Author.ID) {
 			gu.hear(feed.Word{Event: e, Group: string(it.In), From: it.Author.uid(), Clear: gu.Clear(it.In)})
 		}
 	}
@@ -263,6 +270,10 @@ type feedGroup struct {
 	hear       func(feed.Word)       // receives the group's traffic; nil if the feed only brings events in
 	heard      *recentByID[bool]     // texts that were forwarded already
 	place      atomic.Pointer[place] // the user and group that find last resolved
+
+	// These are set only for the feed that carries contacts.
+	gateway atomic.Pointer[hq.Gateway]
+	host    atomic.Pointer[gatewayHost]
 
 	opening sync.Mutex // guards the fields below
 	session *userSession
@@ -308,6 +319,7 @@ func (gu *feedGroup) open(ctx context.Context) (*userSession, error) {
 }
 
 func (gu *feedGroup) Close() {
+	gu.attached.CompareAndSwap(gu, nil)
 	gu.mu.Lock()
 	delete(gu.outlets, gu)
 	gu.mu.Unlock()
@@ -364,6 +376,10 @@ func (gu *feedGroup) Show(ctx context.Context, e cot.Event) error {
 			continue
 		}
 		if gu.Withholds != nil && gu.Withholds(own.self.ID, us.self.ID, isObject) {
+			continue
+		}
+		shown := us.directory.showRemote(ctx, own.self.ID, e, nil)
+		if shown {
 			continue
 		}
 		for _, c := range us.clients.all() {

@@ -50,6 +50,9 @@ type Draft struct {
 // are queued for the clients under mu, so that an older one never follows a newer one.
 type Objects struct {
 	Config
+	// AsPerson, if not nil, is offered each object first. It returns true if it has shown the object
+	// as a person's track. See People.Moved for newcomer.
+	AsPerson func(ctx context.Context, author PersonID, e cot.Event, newcomer Screen) bool
 
 	mu       sync.Mutex
 	origins  map[string]origin          // the client that sent each object, by uid
@@ -211,6 +214,15 @@ func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 	}
 }
 
+// objectOrPerson is like Object, but returns false for an event that AsPerson has shown.
+func (o *Objects) objectOrPerson(ctx context.Context, it Item, newcomer Screen) (cot.Event, bool) {
+	e, ok := o.Object(it)
+	if ok && o.AsPerson != nil {
+		ok = !o.AsPerson(ctx, it.Author.ID, e, newcomer)
+	}
+	return e, ok
+}
+
 // Changed sends the clients the current state of the object whose item has changed.
 func (o *Objects) Changed(ctx context.Context, changed Item) {
 	all, err := o.itemsByUID(ctx, changed.Key)
@@ -223,7 +235,7 @@ func (o *Objects) Changed(ctx context.Context, changed Item) {
 		items = append(items, changed)
 	}
 	it, _ := pick(items)
-	e, ok := o.Object(it)
+	e, ok := o.objectOrPerson(ctx, it, nil)
 	if !ok {
 		return
 	}
@@ -271,7 +283,7 @@ func (o *Objects) Furnish(ctx context.Context, c Screen) {
 				continue
 			}
 			it, _ := pick(items)
-			e, ok := o.Object(it)
+			e, ok := o.objectOrPerson(ctx, it, c)
 			c.Pace(ctx)
 			o.mu.Lock()
 			if ok && !news[it.Key] {
