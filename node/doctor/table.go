@@ -138,7 +138,7 @@ var Kinds = []Kind{
 	{"atak-refused", Warning, "{count} connections to the TAK bridge were rejected: no valid client certificate.", "A client whose certificate was withdrawn or is of another node must be enrolled again: `outrider atak enroll NAME`, and import the new zip."},
 	{"atak-client-old-tls", Warning, "{count} connections of TAK clients were rejected: they do not support TLS 1.3.",
 		"Update the client. If there is no newer one, run `outrider config set atak.tls12 true`: whoever listens then sees the client's certificate."},
-	{"atak-feed", Warning, "The feed {name} is not working fully: {why}.", "See `outrider config get atak.feeds` and `outrider help feeds`."},
+	{"atak-feed", Warning, "The feed {name} is not working fully: {why}.", "See `outrider config get atak.feeds` or `outrider atak server`, and `outrider help feeds`."},
 	{"atak-losses", Warning, "The TAK bridge has refused or dropped since the start: {what}.", "The handbook's page on feeds says what each reason means (`outrider help feeds`)."},
 	{"atak-ca-damaged", Fault, "The TAK bridge's CA in {dir} cannot be used.", "Put back a copy of {dir}. Without one, remove that directory, restart the node, and enrol every TAK client again (`outrider atak enroll`)."},
 	{"atak-silent", Fault, "The TAK bridge on {address} does not answer: {why}.", "See the node's log; another program may have the port (`outrider config check`)."},

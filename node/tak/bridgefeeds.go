@@ -19,7 +19,17 @@ func (d Deps) feeds() (out []*feed.Feed) {
 	return out
 }
 
+// runFeeds serves the feeds until ctx ends, and restarts them when the connection to a TAK server changes.
 func (b *Bridge) runFeeds(ctx context.Context) {
+	b.server.load(&b.node)
+	for ctx.Err() == nil {
+		unchanged, server := b.server.current(ctx)
+		b.serveFeeds(unchanged, append(server, b.feeds...))
+		<-unchanged.Done()
+	}
+}
+
+func (b *Bridge) serveFeeds(ctx context.Context, feeds []*feed.Feed) {
 	err := b.srv.RunFeeds(ctx, atak.Gates{
 		Gateway: b.gatewayCredential,
 		Clear: func(id atak.ConversationID) bool {
@@ -31,7 +41,7 @@ func (b *Bridge) runFeeds(ctx context.Context) {
 			return err == nil && b.node.Policies.Policy(user).NoLocation == ""
 		},
 		Withholds: b.withholds,
-	}, b.feeds)
+	}, feeds)
 	if err != nil {
 		b.node.Log.Error("the TAK bridge's feeds do not start", "err", err)
 	}
@@ -44,6 +54,9 @@ func (b *Bridge) Feeds() (out []wire.HealthFeed) {
 	}
 	for _, f := range b.feeds {
 		out = append(out, wire.HealthFeed{Name: f.Name, Fault: f.Fault()})
+	}
+	if s := b.server.status(); s != (wire.TAKServer{}) {
+		out = append(out, wire.HealthFeed{Name: "tak-server", Fault: s.Fault})
 	}
 	return out
 }
