@@ -146,6 +146,8 @@ type Group struct {
 	Everybody, Unlisted bool
 	// Public means that the group's texts also go to an unencrypted Meshtastic channel.
 	Public bool
+	// Clear means that a policy lets feeds export the group.
+	Clear bool
 }
 
 // A GroupChange describes a change to a group's members or title.

@@ -239,6 +239,12 @@ func describe(g Group) string {
 	if g.Public {
 		text += " READABLE BY OTHERS: texts here go to a Meshtastic channel with your name, without end-to-end encryption."
 	}
+	if g.Clear {
+		text += " READABLE BY OTHERS: texts, positions and map objects here may go to other TAK systems, without end-to-end encryption."
+	}
+	if g.Clear && g.Everybody {
+		text += " That includes All Chat Rooms, and the markers and alerts that you broadcast."
+	}
 	if !g.MayWrite {
 		text += " Only moderators write here."
 	}

@@ -20,7 +20,7 @@ func (r *Rules) Groups() (out []chat.SecurityGroup) {
 		return nil
 	}
 	for _, g := range st.Groups {
-		s := chat.SecurityGroup{Name: g.Group, Rest: g.Group == policy.Default, Issued: g.NotBefore, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms}
+		s := chat.SecurityGroup{Name: g.Group, Rest: g.Group == policy.Default, Issued: g.NotBefore, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, ClearRooms: g.Clear}
 		s.Members = slices.DeleteFunc(slices.Clone(g.Members), func(u identity.UserID) bool {
 			_, disputed := slices.BinarySearchFunc(g.Disputed, u, identity.UserID.Compare)
 			return disputed

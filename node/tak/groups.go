@@ -42,6 +42,7 @@ func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 		g.Default, g.Equals = r.Default != nil && !r.Default.Frozen, r.Group && r.Default == nil && r.In != all
 		g.Everybody, g.Unlisted = r.In == all, r.In == all && unlisted
 		g.Public = r.Default != nil && r.Default.Public
+		g.Clear = r.Default != nil && r.Default.Clear
 		if !g.Inside {
 			outside = append(outside, g)
 			continue

@@ -126,6 +126,7 @@ type DefaultRoom struct {
 	Frozen bool   `json:"frozen,omitempty"`         // nobody can write in it
 	Crowd  int    `json:"crowd,omitempty"`          // number of its users, if they are too many for a room
 	Public bool   `json:"public,omitempty"`         // its texts are readable on a Meshtastic channel
+	Clear  bool   `json:"in_the_clear,omitempty"`   // TAK feeds may export it
 }
 
 // A RoomMember is a person in a room.

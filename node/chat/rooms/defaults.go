@@ -47,6 +47,7 @@ type defaultRoom struct {
 	archivedIn envelope.EpochID // the epoch (sender key period) in which the archive was last told of the room
 	dirty      bool             // not stored yet
 	public     bool             // a current policy lets non-members read the room's texts
+	exported   bool             // a current policy lets TAK feeds export the room
 }
 
 // A departure records when a user left the room's security group.
@@ -119,12 +120,14 @@ func (ds *defaults) applyPolicies() {
 	}
 	ds.policy = ds.Cfg.Policies.Changed()
 	groups, named := map[string]chat.SecurityGroup{"": {Rest: true}}, map[envelope.ConversationID]*defaultRoom{}
+	exported := map[envelope.ConversationID]bool{}
 	for _, g := range ds.Cfg.Policies.Groups() {
 		groups[g.Name] = g
 		for group, titles := range map[string][]string{g.Name: g.Rooms, "": g.NetworkRooms} {
 			for _, title := range titles {
 				id := room.Default(ds.Cfg.Network, group, title)
 				named[id] = &defaultRoom{ID: id, Title: title, Group: group, public: group != "" && slices.Contains(g.PublicRooms, title)}
+				exported[id] = exported[id] || slices.Contains(g.ClearRooms, title)
 			}
 		}
 	}
@@ -152,6 +155,9 @@ func (ds *defaults) applyPolicies() {
 	for id, d := range ds.rooms {
 		if public := named[id] != nil && named[id].public; public != d.public {
 			d.public, d.dirty = public, true
+		}
+		if exported[id] != d.exported {
+			d.exported, d.dirty = exported[id], true
 		}
 		if g, known := groups[d.Group]; known {
 			ds.update(d, peopleIn(d.Group), named[id] != nil, max(0, g.Issued.Add(time.Minute).UnixMilli()))
@@ -294,7 +300,7 @@ var errDefault = &chat.Plain{Text: "a policy says who is in this room and what i
 func (rs *Rooms) defaultView(d *defaultRoom) chat.Room {
 	v := chat.Room{
 		In: d.in(), Conversation: rs.hist.ConvOf(d.in()), Settings: room.Settings{Title: d.Title}, MayWrite: d.isOpenTo(rs.User),
-		Default: &chat.DefaultRoom{Group: d.Group, Frozen: d.Frozen, Crowd: d.Crowd, Public: d.public},
+		Default: &chat.DefaultRoom{Group: d.Group, Frozen: d.Frozen, Crowd: d.Crowd, Public: d.public, Clear: d.exported},
 	}
 	if containsSorted(d.Members, rs.User) {
 		v.Role = room.Member

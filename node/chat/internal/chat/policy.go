@@ -75,6 +75,8 @@ type SecurityGroup struct {
 	Rooms, NetworkRooms []string
 	// PublicRooms are those of Rooms that may be joined to a plain Meshtastic channel.
 	PublicRooms []string
+	// ClearRooms are those of Rooms and NetworkRooms that TAK feeds may export.
+	ClearRooms []string
 }
 
 // Policies gives chat access to the network's policies.

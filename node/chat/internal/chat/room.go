@@ -92,6 +92,7 @@ type DefaultRoom struct {
 	Frozen bool   // read-only, because no policy names it any more or Crowd is set
 	Crowd  int    // the number of members, if that exceeds MaxInRoom
 	Public bool   // outsiders can read its texts: see SecurityGroup.PublicRooms
+	Clear  bool   // TAK feeds may export it: see SecurityGroup.ClearRooms
 }
 
 // A RoomMember is a person in a room.

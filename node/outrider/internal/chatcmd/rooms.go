@@ -446,6 +446,8 @@ func defaultText(d wire.DefaultRoom) string {
 		text += "; frozen: no policy names it any more"
 	case d.Public:
 		text += "; READABLE BY OTHERS: texts go to a Meshtastic channel with your name"
+	case d.Clear:
+		text += "; READABLE BY OTHERS: texts, positions and map objects may go to other TAK systems"
 	}
 	return text
 }

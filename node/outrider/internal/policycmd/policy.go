@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -339,6 +340,9 @@ func showDefaultRooms(a *cli.App, v wire.Config) {
 	}
 	for _, title := range v.Clear {
 		a.Printf("feeds      %s may be forwarded unencrypted\n", cli.Clean(title))
+		if slices.Contains(v.NetworkRooms, title) {
+			a.Printf("           if it is the first room for everybody by title, so may All Chat Rooms, broadcast markers and emergencies\n")
+		}
 	}
 }
 

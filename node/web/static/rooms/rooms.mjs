@@ -16,7 +16,7 @@ export { membersDialog } from './members.mjs';
 /** @typedef {Person & {role: string, added_by: Person, has_keys: boolean, key_changed?: boolean, outdated?: boolean}} Member */
 /** @typedef {{title?: string, description?: string, ttl_s?: number, burn_s?: number, moderators_only?: boolean}} Settings */
 /** @typedef {Settings & {kind: string, by: Person, people?: Person[], role?: string, time: string, void?: boolean, admin?: boolean}} Step */
-/** @typedef {{security_group?: string, frozen?: boolean, crowd?: number, public?: boolean}} Default */
+/** @typedef {{security_group?: string, frozen?: boolean, crowd?: number, public?: boolean, in_the_clear?: boolean}} Default */
 /** @typedef {{of: Person[], known: number, unaware: Person[]}} Removal */
 /** @typedef {{id: string, link: string, ends: string, qr?: string[]}} Link */
 /** @typedef {Person & {via: Person, time: string}} Asker */
@@ -71,8 +71,8 @@ export function silence(room) {
  */
 export function warn(room, composer) {
   const shown = composer.querySelector('#compose-public');
-  if (!room.default?.public) shown?.remove();
-  else if (!shown) composer.prepend(h('p', { class: 'notice archived', id: 'compose-public', role: 'status' }, icon('warn'), h('span', t('room.public'))));
+  if (!room.default?.public && !room.default?.in_the_clear) shown?.remove();
+  else if (!shown) composer.prepend(h('p', { class: 'notice archived', id: 'compose-public', role: 'status' }, icon('warn'), h('span', room.default.public ? t('room.public') : t('room.clear'))));
 }
 
 /**

@@ -10,6 +10,7 @@ export default {
   'room.default.all': 'A policy: everybody of the network is in it.',
   'room.frozen': 'This room is frozen: no policy names it any more.',
   'room.public': 'Readable by others: texts here go to a Meshtastic channel with your name, without end-to-end encryption.',
+  'room.clear': 'Readable by others: texts, positions and map objects here may go to other TAK systems, without end-to-end encryption.',
   'room.crowd': 'This room is frozen: {n} people are too many for a room.',
   'room.title': 'Title',
   'room.title_needed': 'Give it a title.',
