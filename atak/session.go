@@ -63,6 +63,7 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 	maps := board.Config{Voice: env.voice(), Desk: host, Interval: env.cfg.Interval, Losses: &env.losses, Log: env.log}
 	people, objects := board.NewPeople(maps), board.NewObjects(maps)
 	dir := &directory{cfg: &env.cfg, user: u, self: self, groupIndex: groups, registry: reg, people: people, tracks: make(map[PersonID]Position)}
+	objects.AsPerson = dir.showRemote
 	return &userSession{
 		env: env, user: u, self: self, spool: sp, groupIndex: groups, registry: reg,
 		inbox: newMailbox(math.MaxInt), changes: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),

@@ -79,7 +79,7 @@ func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Per
 		g, err := builtInChatGroup(groups, colour)
 		return g.address(), err
 	}
-	people, err := contactsOf(ctx, dir.user, dir.self)
+	people, err := usersOf(ctx, dir.user, dir.self)
 	if err != nil {
 		return Person{}, err
 	}

@@ -92,6 +92,7 @@ type Bridge struct {
 
 	invited pendingInvitations
 	viewers viewers
+	server  serverFeed
 }
 
 // New returns the bridge, or nil if the settings leave it off or its CA cannot be opened. The CA is

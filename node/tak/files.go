@@ -20,7 +20,7 @@ var (
 // SendTyped implements atak.Filer. It sends a file with its own media type. The parameter
 // "once" is an idempotency key.
 func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.File, once string, r io.Reader) (atak.MessageID, error) {
-	id, err := u.address(to)
+	id, err := u.route(ctx, to, &f.Name)
 	if err != nil {
 		return "", err
 	}

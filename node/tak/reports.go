@@ -13,7 +13,7 @@ import (
 // withSymbol converts a message for one reader, and adds the marker of a report. A message with a
 // caveat gets none, since a marker cannot carry the warning.
 func (b *Bridge) withSymbol(reader identity.UserID, m chat.Message) atak.Message {
-	out := messageOf(m)
+	out := b.viewOf(reader, m)
 	symbol := fieldreport.Event(m)
 	if symbol != nil && out.Caveat == "" && b.sharesMap(reader) && b.sharesMap(m.From.ID) {
 		out.Symbol = symbol

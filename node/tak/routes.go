@@ -81,6 +81,9 @@ func Routes(a ATAK) (t httpd.Table) {
 	if b, ok := a.(devices.Bridge); ok {
 		t.Include(devices.Routes(b, attemptTAK).MapErrors(atakError))
 	}
+	if s, ok := a.(*Service); ok {
+		t.Include(s.serverRoutes().MapErrors(atakError))
+	}
 	return t
 }
 

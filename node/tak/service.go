@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 
 	"outrider/atak/stream"
@@ -21,6 +22,8 @@ type Service struct {
 	settings config.Editor // nil if the settings cannot be changed
 	current  atomic.Pointer[Bridge]
 	requests chan switchRequest
+
+	connecting sync.Mutex // serialises changes of the connection to a TAK server
 }
 
 type switchRequest struct {
@@ -164,7 +167,7 @@ func (s *Service) Notify(user identity.UserID, u chat.Update) {
 	if u.Item != nil {
 		s.Current().Item(user, u)
 	}
-	if u.Kind == chat.UpdateRoom || u.Kind == chat.UpdateContact {
+	if u.Kind == chat.UpdateRoom || u.Kind == chat.UpdateContact || changesRemoteContacts(u) {
 		s.Current().Regroup(user)
 	}
 }

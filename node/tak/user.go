@@ -55,7 +55,7 @@ func (u *account) People(ctx context.Context) ([]atak.Person, error) {
 	for i, p := range list {
 		out[i] = personOf(p)
 	}
-	return out, nil
+	return u.withRemote(ctx, out)
 }
 
 // failed converts a chat error for the bridge: a refusal by a policy or a room becomes
@@ -80,6 +80,9 @@ func (u *account) address(to atak.ConversationID) (identity.Conversation, error)
 	if err := u.bridge.permitted(u.id); err != nil {
 		return identity.Conversation{}, err
 	}
+	if atak.IsRemote(to) {
+		return identity.Conversation{}, errRemote
+	}
 	in, err := identity.ParseConversation(string(to))
 	if err != nil {
 		return in, atak.ErrNotFound
@@ -93,7 +96,7 @@ func (u *account) SendText(ctx context.Context, to atak.ConversationID, text, on
 
 // SendTextAs is SendText with the id that the client gave the text.
 func (u *account) SendTextAs(ctx context.Context, to atak.ConversationID, text, once, clientID string) (atak.MessageID, error) {
-	id, err := u.address(to)
+	id, err := u.route(ctx, to, &text)
 	if err != nil {
 		return "", err
 	}
@@ -102,7 +105,7 @@ func (u *account) SendTextAs(ctx context.Context, to atak.ConversationID, text, 
 }
 
 func (u *account) SendFile(ctx context.Context, to atak.ConversationID, name, once string, r io.Reader) (atak.MessageID, error) {
-	id, err := u.address(to)
+	id, err := u.route(ctx, to, &name)
 	if err != nil {
 		return "", err
 	}
@@ -185,7 +188,10 @@ func (u *account) Message(ctx context.Context, id atak.MessageID) (atak.Message,
 		return atak.Message{}, atak.ErrNotFound
 	}
 	m, err := u.session.Message(ctx, parsed)
-	return messageOf(m), u.failed(err)
+	if errors.Is(err, chat.ErrNotFound) || errors.Is(err, chat.ErrGone) {
+		return atak.Message{}, atak.ErrNotFound
+	}
+	return u.bridge.viewOf(u.id, m), u.failed(err)
 }
 
 // scanMax is how many messages of each conversation are searched for unread messages and positions.
@@ -211,9 +217,10 @@ func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 
 // History visits all messages except positions, newest first within each conversation.
 func (u *account) History(ctx context.Context, visit func(atak.Message)) error {
+	former := u.formerGateways(ctx)
 	return u.each(ctx, math.MaxInt, func(chat.Conversation) bool { return true }, func(m chat.Message) bool {
 		if m.Type != chat.TypeLocation {
-			visit(messageOf(m))
+			visit(u.bridge.viewOf(u.id, m, former...))
 		}
 		return true
 	})

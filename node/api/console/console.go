@@ -129,7 +129,7 @@ func (c *Console) Run(ctx context.Context) error {
 
 // adminPaths are the paths below which changes are written to the audit log.
 var adminPaths = []string{
-	"/v1/admin", "/v1/network", "/v1/configs", "/v1/nodes", "/v1/updates", "/v1/federation", "/v1/petitions",
+	"/v1/admin", "/v1/network", "/v1/configs", "/v1/nodes", "/v1/updates", "/v1/federation", "/v1/petitions", "/v1/atak/server",
 }
 
 // isUnder reports whether path is one of list, or lies under one of them.

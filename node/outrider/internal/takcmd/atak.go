@@ -43,6 +43,7 @@ receives.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}
 	c.AddCommand(atakOnCmd(a), atakOffCmd(a), atakEnrollCmd(a), atakInviteCmd(a), atakGatewayCmd(a), atakListCmd(a), a.WithDryRun(dryWithdraw, atakWithdrawCmd(a)), atakServeCmd(a))
+	c.AddCommand(atakConnectCmd(a), atakServerCmd(a), atakDisconnectCmd(a))
 	return c
 }
 

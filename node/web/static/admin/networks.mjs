@@ -10,6 +10,7 @@ import { label } from '../lib/text.mjs';
 import { Refusal, get, may, rehearse } from './calls.mjs';
 import { copyKey } from './paper.mjs';
 import { act, actions, button, check, chip, choice, chooser, confirm, done, facts, field, form, line, live, mend, named, notice, quiet, screen, sheet, word } from './parts.mjs';
+import { takServer } from './takserver.mjs';
 
 /** @typedef {import('./parts.mjs').Sheet} Sheet */
 /** @typedef {{ name: string, groups: string[], archived: boolean, until: string }} Side */
@@ -117,4 +118,4 @@ function agreementCard(g, i) {
 
 export const networksScreen = () => screen(t('admin.nav.networks'), quiet(t('admin.net.about')),
   may('federate') ? h('div', { class: 'keys' }, form('offer-new', t('admin.net.offer'), [], showOfferDialog), actions(button(t('admin.net.accept'), showAcceptDialog, { id: 'accept' }))) : null,
-  live(() => get('/federation'), (/** @type {{ agreements: Agreement[] }} */ all) => all.agreements.map(agreementCard)).el);
+  live(() => get('/federation'), (/** @type {{ agreements: Agreement[] }} */ all) => all.agreements.map(agreementCard)).el, takServer());

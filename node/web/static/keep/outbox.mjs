@@ -5,6 +5,7 @@
 //
 // An entry's ID is its Idempotency-Key, so it is harmless if two tabs send it. A sending tab
 // broadcasts a heartbeat, and the other tabs then leave that entry alone.
+import { addressed } from './addressee.mjs';
 import * as api from '../lib/api.mjs';
 import { withPerson } from '../lib/conversation.mjs';
 import { blankDraft, changed, on, sent, state } from '../model.mjs';
@@ -84,7 +85,7 @@ function onEntriesChanged() {
 export function addText(to, text, options, back, recalls) {
   const id = api.newKey();
   local(id).back = back;
-  change([...drafts.unsaved(), [id, { kind: 'text', to, at: nextTimestamp(), text, options, recalls }]]);
+  change([...drafts.unsaved(), [id, { kind: 'text', to, at: nextTimestamp(), text: addressed(to, text), options, recalls }]]);
 }
 
 /**
@@ -98,7 +99,7 @@ export function addText(to, text, options, back, recalls) {
 export function addFile(to, file, { options, held, hidden, replaces, caption }) {
   const id = api.newKey();
   local(id).hidden = hidden;
-  shelf.change([[id, { kind: 'file', to, at: nextTimestamp(), name: file.name, size: file.size, type: file.type, modified: file.lastModified, options, held, caption }]]);
+  shelf.change([[id, { kind: 'file', to, at: nextTimestamp(), name: addressed(to, file.name), size: file.size, type: file.type, modified: file.lastModified, options, held, caption }]]);
   const copied = files.take(id, file);
   if (replaces) {
     local(replaces).hidden = true;

@@ -7,6 +7,7 @@ import { addReportButton } from '../report/open.mjs';
 import { prepareReports } from '../report/words.mjs';
 import { styles } from '../ui/parts.mjs';
 import { limits, quickAnswers } from './composer.mjs';
+import { gateway } from './gateway.mjs';
 import { linkPreview } from './preview.mjs';
 import { banners, paintStanding } from './tags.mjs';
 import { typing } from './typing.mjs';
@@ -35,6 +36,6 @@ export function watch(/** @type {HTMLElement} */ shell) {
 
 /** Adds the policy features to a composer. Returns a cleanup function. */
 export function equip(/** @type {import('../ui/composer.mjs').Composer} */ composer) {
-  const stops = [quickAnswers(composer), limits(composer), typing(composer), linkPreview(composer), addReportButton(composer)];
+  const stops = [quickAnswers(composer), limits(composer), typing(composer), linkPreview(composer), addReportButton(composer), gateway(composer)];
   return () => stops.forEach((stop) => stop());
 }

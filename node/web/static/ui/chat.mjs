@@ -41,7 +41,7 @@ async function showMessages(view, stop, pressed = false) {
   const name = () => nameText(person(view));
   view.timeline = new talk.Timeline({
     to: view.to, name, watched: view.watched, waiting: view.composer.waiting,
-    empty: () => (isSelf(view) ? t('chats.notes_what') : view.room?.default?.public ? t('room.public') : t('chat.empty', { name: name() })),
+    empty: () => (isSelf(view) ? t('chats.notes_what') : view.room?.default?.public ? t('room.public') : view.room?.default?.in_the_clear ? t('room.clear') : view.el.querySelector('#compose-gateway') ? t('rules.gateway') : t('chat.empty', { name: name() })),
     changes: () => (view.room ? view.rooms.lines(view.room) : []),
   });
   view.body.replaceWith(view.timeline.el);

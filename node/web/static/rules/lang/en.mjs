@@ -3,6 +3,8 @@ export default {
   'rules.guest': 'Guest',
   'rules.bot': 'Bot',
   'rules.quick': 'Quick answers',
+  'rules.gateway': 'Not end-to-end encrypted: texts, files and live positions here go to a TAK server.',
+  'rules.gateway.to': 'Choose a recipient',
   'rules.too_large': 'The policy of group {group} allows files of up to {size}.',
   'rules.typing': '{name} is typing',
   'rules.last_seen': 'last seen {ago}',
