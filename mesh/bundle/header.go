@@ -65,6 +65,10 @@ const (
 	FlagReceipt Flags = 1 << 2 // a receipt or other bookkeeping
 )
 
+// FlagShared marks a blob bundle whose blob later bundles may name too. A relay may keep the
+// blob for a while after the purge. Relays of earlier releases ignore the flag.
+const FlagShared Flags = 1 << 3
+
 // A Commitment binds a bundle to the key that may purge it.
 type Commitment [8]byte
 

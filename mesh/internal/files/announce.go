@@ -87,6 +87,7 @@ func (fs *Table) Wake() {
 		return
 	}
 	fs.next = step.Never
+	fs.expireCache()
 	for _, st := range fs.order {
 		fs.reviewSpace(st)
 		if st.have == nil {

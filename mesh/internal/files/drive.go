@@ -1,6 +1,8 @@
 package files
 
 import (
+	"slices"
+
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 )
@@ -17,6 +19,7 @@ func (fs *Table) wantedOver(l *link.Link, st *file) bool {
 	if fs.wanted(st) {
 		return true
 	}
-	return l.Info.Addr == StickAddr && !fs.idx.Entry(st.refs[0]).Is(index.FlagDirect) &&
+	indirect := func(slot uint32) bool { return !fs.idx.Entry(slot).Is(index.FlagDirect) }
+	return l.Info.Addr == StickAddr && slices.ContainsFunc(st.refs, indirect) &&
 		st.desc.Length <= uint64(max(fs.env.Limits.BlobBytes/driveShare-fs.used+st.bytes, 0))
 }

@@ -50,6 +50,7 @@ type Table struct {
 	minute  int    // of the day, in UTC
 	space   *Space // of the store; nil until it has refused a leaf, or if it does not measure
 	offers  offers
+	cache   []cachedFile // oldest first
 	perLink [link.Max]*linkState
 }
 
@@ -111,6 +112,7 @@ type file struct {
 	dropped     bool      // cancelled: nothing of it is kept
 	spare       bool      // fetched without an invitation, so it gives way to other files
 	adopted     bool      // fetched from a USB drive or the core, which give no replicas
+	shared      bool      // one of its bundles had bundle.FlagShared
 }
 
 func (st *file) rank() swarm.Rank {
@@ -165,6 +167,7 @@ func (fs *Table) Retain(slot uint32, d blob.Descriptor) {
 			fs.env.Drop(step.DropBlobSpace)
 			return
 		}
+		fs.uncache(d.Root)
 		st = newFile(d)
 		fs.byRoot[d.Root] = st
 		fs.env.Emit(step.OpenBlob{Blob: d})
@@ -207,6 +210,7 @@ func (fs *Table) updateRank(st *file) {
 		e := fs.idx.Entry(slot)
 		st.own = st.own || e.Is(index.FlagOwn)
 		st.prec = max(st.prec, e.Served())
+		st.shared = st.shared || fs.idx.Flagged(slot, bundle.FlagShared)
 	}
 }
 
@@ -274,7 +278,8 @@ func (fs *Table) unlist(st *file) {
 	}
 }
 
-// Release ends a bundle's reference to its file. The leaves are deleted with the last reference.
+// Release ends a bundle's reference to its file. The leaves are deleted with the last reference,
+// unless they are cached.
 func (fs *Table) Release(slot uint32) {
 	root, ok := fs.bySlot[slot]
 	if !ok {
@@ -297,7 +302,7 @@ func (fs *Table) Release(slot uint32) {
 func (fs *Table) remove(st *file) {
 	fs.abort(st)
 	delete(fs.byRoot, st.desc.Root)
-	fs.env.Emit(step.DropBlob{Root: st.desc.Root})
+	fs.cacheOrDrop(st)
 	fs.unlist(st)
 }
 

@@ -70,6 +70,7 @@ func (fs *Table) pullSpare(l *link.Link) {
 // makeRoom reports whether so many more bytes fit the quota, and deletes spare copies of other
 // files until they do.
 func (fs *Table) makeRoom(needed *file, need int64) bool {
+	fs.trimCache(fs.env.Limits.BlobBytes - fs.used - need)
 	for _, st := range slices.Backward(fs.order) {
 		if fs.used+need <= fs.env.Limits.BlobBytes || need > fs.env.Limits.BlobBytes {
 			break

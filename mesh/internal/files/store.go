@@ -123,6 +123,7 @@ func (fs *Table) pauseFor(st *file, err error) {
 	st.paused = fs.env.Now.Add(blobPause)
 	fs.next = min(fs.next, st.paused)
 	if errors.Is(err, step.ErrStoreFull) {
+		fs.trimCache(0)
 		st.refused = true
 		fs.reviewSpace(st)
 		fs.stopAll(st)
