@@ -25,6 +25,12 @@ type File struct {
 	Original blob.Root `json:",omitzero"`
 
 	Screenshot bool `json:",omitempty"` // as claimed by the sender
+
+	// PurgeSalt is random and not zero if other messages may have the same blob and key. It gives
+	// this message's blob bundle a purge key that their readers cannot derive.
+	PurgeSalt [16]byte `json:",omitzero"`
+	// Filed says that the file belongs to a list, from which clients download on demand.
+	Filed bool `json:",omitempty"`
 }
 
 const (
@@ -42,6 +48,7 @@ const (
 	KindChaCha    format.Type = 50 // identity.Suites.ChaCha
 	KindFastAES   format.Type = 51 // identity.Suites.FastAES
 	KindManySaved format.Type = 52 // accepts more saved items from one author than release 2 does
+	KindPurgeSalt format.Type = 53 // supports File.PurgeSalt
 )
 
 // withFileKinds returns the set of kinds, plus the file capabilities of this machine.
@@ -53,11 +60,14 @@ func withFileKinds(kinds ...uint64) identity.Kinds {
 	if local.FastAES {
 		kinds = append(kinds, uint64(KindFastAES))
 	}
-	return identity.KindsOf(append(kinds, uint64(KindManySaved))...)
+	return identity.KindsOf(append(kinds, uint64(KindManySaved), uint64(KindPurgeSalt))...)
 }
 
 // SafeName returns a name under which the file can safely be stored.
 func (f File) SafeName() string { return SafeName(f.Name) }
+
+// Shared reports whether other messages may have the same blob and key.
+func (f File) Shared() bool { return f.PurgeSalt != [16]byte{} }
 
 // Size returns the size of the complete file in bytes, even if only a delta is sent.
 func (f File) Size() uint64 {
@@ -81,7 +91,9 @@ type wireFile struct {
 	Original []byte       `cbor:"10,keyasint,omitempty"`
 	Preview  []byte       `cbor:"20,keyasint,omitempty"`
 
-	Screenshot bool `cbor:"21,keyasint,omitempty"`
+	Screenshot bool   `cbor:"21,keyasint,omitempty"`
+	PurgeSalt  []byte `cbor:"11,keyasint,omitempty"`
+	Filed      bool   `cbor:"22,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -94,7 +106,10 @@ func (f File) Encode() ([]byte, error) {
 	}
 	w := wireFile{
 		Name: f.Name, Type: f.Type, Size: f.Seal.Size, Root: slices.Clone(f.Seal.Blob.Root[:]), Length: f.Seal.Blob.Length,
-		Key: slices.Clone(f.Seal.Key[:]), Preview: []byte(f.Preview), Screenshot: f.Screenshot,
+		Key: slices.Clone(f.Seal.Key[:]), Preview: []byte(f.Preview), Screenshot: f.Screenshot, Filed: f.Filed,
+	}
+	if f.Shared() {
+		w.PurgeSalt = f.PurgeSalt[:]
 	}
 	if f.Seal.Packed {
 		w.Stream, w.Packed = f.Seal.Stream, packZstd
@@ -115,17 +130,19 @@ func (f File) Encode() ([]byte, error) {
 func ParseFile(body []byte) (File, error) {
 	var w wireFile
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Name) > maxFileName || len(w.Type) > maxMediaType ||
-		len(w.Root) != blob.HashSize || len(w.Key) != 32 || len(w.Original) != 0 && len(w.Original) != blob.HashSize {
+		len(w.Root) != blob.HashSize || len(w.Key) != 32 || len(w.Original) != 0 && len(w.Original) != blob.HashSize ||
+		len(w.PurgeSalt) != 0 && len(w.PurgeSalt) != len(File{}.PurgeSalt) {
 		return File{}, malformed("file")
 	}
 	if w.Packed&^(packZstd|packChanges|packChaCha) != 0 {
 		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, format.ErrUnsupported)
 	}
-	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Screenshot: w.Screenshot, Seal: fileseal.Seal{
+	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Screenshot: w.Screenshot, Filed: w.Filed, Seal: fileseal.Seal{
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},
 		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed&packZstd != 0,
 	}}
 	copy(f.Original[:], w.Original)
+	copy(f.PurgeSalt[:], w.PurgeSalt)
 	if w.Packed&packChaCha != 0 {
 		f.Seal.Suite = identity.ChaCha20Poly1305
 	}

@@ -13,6 +13,7 @@ const (
 	WaitStopped                  // a user has paused or cancelled it
 	WaitDamaged                  // the disk has lost a part, which may come again
 	WaitLost                     // the sender's disk has lost a part, and no other copy was found
+	WaitClient                   // the recipient's node has the file, but a TAK client did not get it from there
 )
 
 // A Wait is why a file does not move on a node. It is zero if nothing holds the file there.
@@ -65,7 +66,7 @@ func ParseFileReport(body []byte) (*FileReport, error) {
 		return nil, malformed("file report: a field is out of bounds")
 	}
 	r := &FileReport{Device: identity.DeviceID(f.Device), Sent: f.Sent}
-	if f.Cause <= uint64(WaitLost) {
+	if f.Cause <= uint64(WaitClient) {
 		r.Wait = Wait{WaitCause(f.Cause), f.Bytes}
 	}
 	return r, nil

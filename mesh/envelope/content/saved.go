@@ -14,6 +14,12 @@ const SavedSpace = "saved"
 // IsSavedSpace reports whether space is SavedSpace or below it.
 func IsSavedSpace(space string) bool { return strings.HasPrefix(space+"/", SavedSpace+"/") }
 
+// AttachedTo returns the space of the items whose files the saved items of a space hold. Such a
+// saved item is an attachment, and has the key of its item. ok is false for any other space.
+func AttachedTo(space string) (itemSpace string, ok bool) {
+	return strings.TrimPrefix(space, SavedSpace+"/"), strings.HasPrefix(space, SavedSpace+"/drawer/")
+}
+
 // A Saved is the body of TypeSaved: an Item that a conversation keeps after its message has
 // expired. Any device that holds it may send it again.
 type Saved struct {
