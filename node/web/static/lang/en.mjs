@@ -332,6 +332,8 @@ export default {
   'hint.file_over_limit': 'Have the operator of that node raise store.files_limit_mb.',
   'reason.file_stopped': 'The file is paused or cancelled on the node of {name}.',
   'hint.file_stopped': 'It goes on when it is resumed there.',
+  'reason.file_not_fetched': 'The file is on the node of {name}, but their TAK device has not downloaded it.',
+  'hint.file_not_fetched': 'They can open it in the web app.',
   'reason.file_damaged': 'Part of the file is damaged on the node of {name}.',
   'hint.file_damaged': 'That part is fetched again if another node has it; otherwise the file has to be sent again.',
   'reason.file_lost': 'The file has failed: part of it is damaged on the node of {name}, which found no other copy.',

@@ -137,7 +137,7 @@ export function reasonText(m) {
 }
 
 /** Whether the reason of a message says what holds its file. @type {(m: { reason_code?: string }) => boolean} */
-export const fileHeld = (m) => ['file_no_space', 'file_over_limit', 'file_stopped', 'file_damaged', 'file_lost'].includes(m.reason_code ?? '');
+export const fileHeld = (m) => ['file_no_space', 'file_over_limit', 'file_stopped', 'file_damaged', 'file_lost', 'file_not_fetched'].includes(m.reason_code ?? '');
 
 /** What can be done about it. */
 export function hintText(m) {

@@ -63,6 +63,8 @@ export default {
   'why.hint_file_no_space': 'Have space freed on that node; the transfer then resumes automatically.',
   'why.hint_file_over_limit': 'Have the operator of that node raise store.files_limit_mb.',
   'why.hint_file_stopped': 'It goes on when it is resumed there.',
+  'why.file_not_fetched': 'The file is on the node of {name}, but their TAK device has not downloaded it.',
+  'why.hint_file_not_fetched': 'They can open it in the web app.',
   'why.hint_file_damaged': 'That part is fetched again if another node has it; otherwise the file has to be sent again.',
   'why.hint_file_lost': 'The file has to be sent again.',
   'why.file_stalled': 'The arrival time is unknown: no part of the file has passed between the two ends for {age_s}.',
