@@ -49,14 +49,20 @@ func inChaCha(file *history.FileRecord) bool {
 	return f.Seal.Suite == identity.ChaCha20Poly1305
 }
 
-// FitSuite tells whether every reader of an epoch accepts the cipher of a row's file. If not,
-// it converts the file to AES in the background, and then lets the message go on.
-func (c *Changes) FitSuite(r *history.Record, epoch envelope.EpochID) bool {
+// acceptsSuite reports whether every reader of an epoch accepts the cipher of a row's file.
+func (c *Changes) acceptsSuite(r *history.Record, epoch envelope.EpochID) bool {
 	if !inChaCha(r.File) {
 		return true
 	}
 	info, _ := c.epochs.Ring.Info(epoch)
-	if c.epochs.ArchiveFlags(epoch) == 0 && !slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return !c.suitesOf(m.User).ChaCha }) {
+	return c.epochs.ArchiveFlags(epoch) == 0 && !slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return !c.suitesOf(m.User).ChaCha })
+}
+
+// FitSuite tells whether every reader of an epoch accepts the cipher of a row's file, and that its
+// blob is shared. If not, it converts the file to AES under a new key in the background, and then
+// lets the message go on.
+func (c *Changes) FitSuite(r *history.Record, epoch envelope.EpochID) bool {
+	if c.acceptsSuite(r, epoch) && c.acceptsSharing(r, epoch) {
 		return true
 	}
 	if id := r.Msg; !c.converting[id] {
@@ -83,6 +89,7 @@ func (c *Changes) convert(ctx context.Context, id chat.MessageID, f content.File
 		return err
 	}
 	aes.Original = f.Seal.Blob.Root
+	clear(aes.PurgeSalt[:]) // no other message has the new key
 	kept := false
 	// A confirmation for packet radios does not pass: it was given for one transmission.
 	err = chat.PassRule(ctx, c.Cfg.Agent, aes.Original, aes.Seal.Blob.Root)
@@ -119,7 +126,7 @@ func (c *Changes) converted(ctx context.Context, id chat.MessageID, aes content.
 		return false, nil
 	}
 	t := c.hist.Begin()
-	r.File = &history.FileRecord{Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before}
+	r.File = &history.FileRecord{Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before, Labels: r.File.Labels}
 	r.File.Body, t.Err = aes.Encode()
 	c.around.Pin(t, r)
 	t.Add(c.hist.NameOps(r)...)

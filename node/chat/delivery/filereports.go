@@ -122,7 +122,7 @@ func heeds(r *history.Record, h history.HeardWait) bool {
 	if r.WrittenHere() {
 		return h.Wait.Cause != content.WaitLost && slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == h.Device })
 	}
-	return h.Device == r.From
+	return h.Device == r.From && h.Wait.Cause != content.WaitClient
 }
 
 func (fw *FileWaits) hear(ctx context.Context, r *history.Record, h history.HeardWait) error {
@@ -159,4 +159,27 @@ func (fw *FileWaits) offerAgain(ctx context.Context, r *history.Record) error {
 		return err
 	}
 	return fw.epochs.Hand(ctx, report.Rec.Epoch, offer.Bundle, fw.epochs.Readers(report.Rec.Epoch))
+}
+
+// NoteDownload tells the sender of a received file that a TAK client did not get it from this node,
+// or that one has got it after such a failure.
+func (fw *FileWaits) NoteDownload(ctx context.Context, r *history.Record, failed bool) error {
+	if r.Out || r.Type != chat.TypeFile || r.File == nil || !r.File.Done || failed == (r.File.Told.Wait.Cause == content.WaitClient) {
+		return nil
+	}
+	var wait content.Wait
+	if failed {
+		wait.Cause = content.WaitClient
+	}
+	return fw.report(ctx, r, wait, new(review))
+}
+
+// failedDownload returns the first report that a recipient's client did not get an own file.
+func failedDownload(r *history.Record) chat.FileWait {
+	for _, h := range r.File.Heard {
+		if h.Wait.Cause == content.WaitClient {
+			return chat.FileWait{Wait: h.Wait, User: h.User}
+		}
+	}
+	return chat.FileWait{}
 }

@@ -84,9 +84,13 @@ func (c CtxReader) Read(b []byte) (int, error) {
 }
 
 // blobPurgeKey is derived from the file's key as message purge keys are from
-// message keys, with "blob" as context.
-func blobPurgeKey(k fileseal.Key) bundle.PurgeKey {
-	d := identity.Derive(k, identity.LabelMessagePurge, []byte("blob"))
+// message keys, with "blob" and any purge salt as context.
+func blobPurgeKey(f content.File) bundle.PurgeKey {
+	info := []byte("blob")
+	if f.Shared() {
+		info = append(info, f.PurgeSalt[:]...)
+	}
+	d := identity.Derive(f.Seal.Key, identity.LabelMessagePurge, info)
 	return bundle.PurgeKey(d[:16])
 }
 
@@ -109,6 +113,7 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 		return
 	}
 	fs.changes.Drop(t, r)
+	fs.hist.DropLabels(t, r)
 	delete(fs.early, r.Msg)
 	root, msg := r.File.Root, r.Msg
 	if len(fs.rowsOf(root)) < 2 {
@@ -351,6 +356,7 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	}
 	v := chat.File{Name: f.Name, Preview: f.Preview, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
 	v.Screenshot = f.Screenshot || screenshotName.MatchString(f.Name)
+	v.Filed = f.Filed
 	if !policy.ShowsInline(fs.Cfg.Policies.Policy(fs.User).PreviewTypes, f.Name) {
 		v.NoInline, v.Preview = true, ""
 	}

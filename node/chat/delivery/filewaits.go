@@ -93,7 +93,9 @@ func (fw *FileWaits) Of(r *history.Record, complete bool) chat.FileWait {
 		sender = fw.User
 	}
 	switch {
-	case r.File.Bad || complete && (!r.WrittenHere() || r.AllGot()):
+	case complete && r.WrittenHere() && r.AllGot():
+		return failedDownload(r)
+	case r.File.Bad || complete && !r.WrittenHere():
 		return chat.FileWait{}
 	case r.File.LostAtSender():
 		return chat.FileWait{Wait: content.Wait{Cause: content.WaitLost}, User: sender}
@@ -124,7 +126,7 @@ func (fw *FileWaits) elsewhere(r *history.Record, o chat.Obstacle) chat.FileWait
 			return chat.FileWait{Wait: h.Wait, User: h.User}
 		}
 	}
-	return chat.FileWait{}
+	return failedDownload(r)
 }
 
 // FullRelays returns the neighbours that lack space to carry an own file, other than its
@@ -210,6 +212,9 @@ func (fw *FileWaits) review(ctx context.Context, id chat.MessageID, rv *review) 
 	o := fw.obstacle(r)
 	if !r.WrittenHere() {
 		wait := fw.atRecipient(r, o)
+		if wait.Cause == content.WaitNone && r.File.Told.Wait.Cause == content.WaitClient {
+			return false, nil // only NoteDownload takes that report back
+		}
 		failed := r.File.LostAtSender() && !r.Out && !r.File.Bad && !r.File.Done
 		fw.noteFailure(id, failed)
 		return wait.Cause != content.WaitNone || failed, fw.report(ctx, r, wait, rv)

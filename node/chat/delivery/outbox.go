@@ -471,8 +471,11 @@ func (ob *outbox) blobBundle(r *history.Record, msgHeader bundle.Header) (epochs
 	if err != nil {
 		return epochs.SealedBundle{}, fmt.Errorf("chat: announce file: %w", err)
 	}
-	key := purgeKeyOf(r, f)
-	h, err := ob.epochs.Header(msgHeader.Tag, msgHeader.Precedence, msgHeader.Lifetime, key, bundle.KindBlob, msgHeader.Flags)
+	key, flags := purgeKeyOf(r, f), msgHeader.Flags
+	if f.Shared() && !f.Filed && !ob.Cfg.Unmarked && !ob.epochs.Crosses(r.Sealed.Epoch) {
+		flags |= bundle.FlagShared
+	}
+	h, err := ob.epochs.Header(msgHeader.Tag, msgHeader.Precedence, msgHeader.Lifetime, key, bundle.KindBlob, flags)
 	if err != nil {
 		return epochs.SealedBundle{}, err
 	}

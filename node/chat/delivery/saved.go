@@ -24,6 +24,7 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 	remarks := u.Remarks
 	return drawer.New(own, u.Parts, u.Rooms, shelf, drawer.Rows{
 		Hidden: u.Marks.Hides,
+		Recall: outbox.Recall,
 		File:   func(r *history.Record) chat.File { f, _ := files.FileView(r); return f },
 		May: func(in identity.Conversation) error {
 			if err := rules.MayShare(chat.TypeSaved); err != nil {
@@ -38,7 +39,7 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 			r, _, err := outbox.Send(ctx, Address{To: in, Stays: true}, Act{}, func(r *history.Record, t *history.Tx) error {
 				shelf.Fill(r, p)
 				if file != nil {
-					r.File = &history.FileRecord{Body: file.Body, Root: file.Root, Done: true}
+					r.File = &history.FileRecord{Body: file.Body, Root: file.Root, Done: true, Labels: file.Labels}
 					files.PinOp(t, r)
 				}
 				return nil
@@ -77,7 +78,7 @@ func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 // original message's purge key may already be public.
 func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
 	if r.Type != chat.TypeSaved {
-		return blobPurgeKey(f.Seal.Key)
+		return blobPurgeKey(f)
 	}
 	d := identity.Derive(f.Seal.Key, identity.LabelMessagePurge, append([]byte("saved"), new(r.Name()).Bytes()...))
 	return bundle.PurgeKey(d[:16])

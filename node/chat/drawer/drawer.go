@@ -67,6 +67,8 @@ type Rows struct {
 	// May returns an error if the user cannot send a saved item to a conversation.
 	May  func(identity.Conversation) error
 	Send func(context.Context, identity.Conversation, items.Plan, *history.FileRecord) error
+	// Recall deletes a message of this device for everyone.
+	Recall func(context.Context, *history.Record) error
 }
 
 // Drawers manages the saved files of all of one user's conversations. The session's lock guards it.

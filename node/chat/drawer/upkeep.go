@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -81,6 +82,9 @@ func (d *Drawers) FileArrived() {
 }
 
 func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h drawerRows, budget *int) error {
+	if err := d.tendAttachments(ctx, h, budget); err != nil {
+		return err
+	}
 	var over, stay []*history.Record
 	own, policy := d.retentionDays(h)
 	outside := in.Kind == chat.KindRoom && !d.rooms.Inside(in)
@@ -107,7 +111,7 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h drawerRo
 	for _, r := range stay {
 		plan, lacking := d.shelf.Repeat(r), d.owedToKeys(r, others, keys)
 		owed := len(lacking) > 0 || d.isOwed(r, others, added)
-		if !mayChange {
+		if _, attached := content.AttachedTo(r.Item.Space); !mayChange && !attached {
 			plan, owed = plan.For(lacking), len(lacking) > 0 && items.Copied(r)
 		}
 		if *budget == 0 || !owed || r.Item.Copy {

@@ -32,7 +32,7 @@ const (
 	KindRoom    = 'r' // keyed name: an operation of a room, or the room's state; see package rooms
 	KindParcel  = 'p' // number (2 B): a bundle with a large room's new key, which the agent may not have yet
 	kindWay     = 'y' // keyed name: an hour of a track that a policy keeps; see ways.go
-	kindAbout   = 'm' // keyed name of a message, ID of a message that refers to it: that ID; see About
+	kindAbout   = 'm' // keyed name of a message, ID of a message that refers to it: that ID; see About. Also used for a FileLabel
 )
 
 // Values of KindOpen. They are unencrypted, so they can be counted after the user's keys are
@@ -80,6 +80,7 @@ const (
 	nameWay     = 'y' // device, track, conversation, run, hour: no entry, see kindWay
 	nameRemarks = 't' // conversation: no entry, see RemarksOf
 	nameOwnFix  = 'u' // nothing: no entry, see UnlistedPositions
+	nameLabel   = 'g' // a content ID, or an ItemPlace: no entry, see FileLabel
 )
 
 // Name returns a keyed hash of parts. It is deterministic, and reveals nothing without the
@@ -258,6 +259,7 @@ func (h *History) allNames(r *Record) (keys []string) {
 	}
 	if r.File != nil {
 		keys = append(keys, h.indexKey(NameRoot, r.File.Root[:]))
+		keys = append(keys, h.labelKeys(r)...)
 	}
 	if r.Item != nil && r.Item.Place != nil {
 		keys = append(keys, h.Key(kindItem, r.Item.Place, r.Msg[:]))

@@ -128,6 +128,8 @@ type FileRecord struct {
 	Told   ToldWait    `cbor:"31,keyasint,omitzero"`  // the reason last reported to the other end
 	Lost   bool        `cbor:"32,keyasint,omitempty"` // outgoing: part of it is damaged here, and no other copy was found
 	Offers int         `cbor:"33,keyasint,omitempty"` // outgoing: how often it was offered again for a repair
+
+	Labels []FileLabel `cbor:"40,keyasint,omitempty"` // outgoing: see History.Labelled
 }
 
 // A SealedRecord identifies a bundle into which a message was encrypted.

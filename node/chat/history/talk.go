@@ -188,8 +188,13 @@ func (h *History) aboutKey(of content.MessageName) string {
 
 // About returns the durable rows whose Talk.About names the given message.
 func (h *History) About(of content.MessageName) (out []*Record, err error) {
+	return h.listed(h.aboutKey(of))
+}
+
+// listed returns the rows whose IDs are stored under the keys with a prefix.
+func (h *History) listed(prefix string) (out []*Record, err error) {
 	var ids []chat.MessageID
-	for p, err := range h.Cfg.Store.List(BucketChat, h.aboutKey(of)) {
+	for p, err := range h.Cfg.Store.List(BucketChat, prefix) {
 		if err != nil || len(p.Value) != len(chat.MessageID{}) {
 			return nil, cmp.Or(err, ErrShape)
 		}

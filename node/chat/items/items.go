@@ -123,6 +123,7 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 	}
 	if !v.Deleted {
 		v.Body = r.Item.Body
+		v.HasFile = r.File != nil && r.File.Done
 	}
 	if !r.Out || r.Synced {
 		v.Came = sh.stamps.Got(r)
@@ -188,6 +189,9 @@ func (sh *Shelf) Take(t *history.Tx, r *history.Record) {
 // Settle erases the losing versions of r's item, and notifies clients if r remains. If the
 // newest version is withheld it is kept too, in case a later policy allows it.
 func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
+	if at, ok := (Ref{r.To(), r.Item.Space, r.Item.Key}).Attachment(); ok {
+		sh.noteWritten(at)
+	}
 	var all, lost []*history.Record
 	for o, err := range sh.hist.Items(r.Item.Place) {
 		if err == nil { // an unreadable version is compared by a later call that can read it

@@ -53,6 +53,9 @@ func (p Plan) For(users []identity.UserID) Plan {
 // admitSaved tells whether a saved version counts. When a room's only moderator gets a new
 // key, only plain members have the files. So for a while a new key takes copies from them.
 func (sh *Shelf) admitSaved(r *history.Record) bool {
+	if _, attached := content.AttachedTo(r.Item.Space); attached {
+		return true // whoever may write an item may attach its file
+	}
 	if rooms.Kept(sh.rooms, r.To(), sh.author(r), envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}) {
 		return true
 	}

@@ -39,6 +39,14 @@ func (sh *Shelf) Written() (list []Ref) {
 	return list
 }
 
+func (sh *Shelf) noteWritten(at Ref) {
+	if len(sh.written) < maxWritten {
+		sh.written = append(sh.written, at)
+	} else {
+		sh.noRescanNeeded = false
+	}
+}
+
 // Stirred reports whether, since the last call, something may have changed that Written does
 // not list, such as a room's members. The caller must then examine all saved items.
 func (sh *Shelf) Stirred() (stirred bool) {
@@ -65,11 +73,7 @@ func (sh *Shelf) Repeat(version *history.Record) Plan {
 // noteSavedVersion lists a new saved version for Written. It also records the conversation's
 // current members in r.Item.Met, so that members who join later can be sent the version.
 func (sh *Shelf) noteSavedVersion(r *history.Record) {
-	if len(sh.written) < maxWritten {
-		sh.written = append(sh.written, Ref{r.To(), r.Item.Space, r.Item.Key})
-	} else {
-		sh.noRescanNeeded = false
-	}
+	sh.noteWritten(Ref{r.To(), r.Item.Space, r.Item.Key})
 	for _, u := range sh.people.Others(r.To()) {
 		if r.Kind == chat.KindRoom {
 			r.Item.Met = append(r.Item.Met, history.Short(u))

@@ -54,6 +54,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 		fallback: u.fallback,
 	}
 	u.liveShares = &liveShares{base: u.base, marks: p.Marks, rules: p.Rules, outbox: p.Outbox, shares: p.Shares, sender: u.sender}
+	u.attachments = &attachments{base: u.base, people: p.People, drawers: p.Drawers, sender: u.sender}
 	u.finder = &finder{
 		base: u.base, stamps: p.Stamps, marks: p.Marks, receipts: p.Receipts, rules: p.Rules, screens: p.Screens,
 		lifetimes: p.Lifetimes, outbox: p.Outbox, views: u.views, index: u.index, messages: u.messages, sender: u.sender,
@@ -100,7 +101,7 @@ func (s *Service) assembleTalk(u *Session) *talkParts {
 			views: u.views, messages: u.messages,
 		},
 		tracker: &tracker{base: u.base, marks: p.Marks, views: u.views, indexer: u.indexer},
-		items:   &sharedItems{base: u.base, rooms: p.Rooms, remarks: p.Remarks, items: p.Items, rules: p.Rules, outbox: p.Outbox},
+		items:   &sharedItems{base: u.base, rooms: p.Rooms, remarks: p.Remarks, items: p.Items, drawers: p.Drawers, rules: p.Rules, outbox: p.Outbox},
 		saved: &savedFiles{
 			base: u.base, drawers: p.Drawers, rules: p.Rules, files: p.Files, lifetimes: p.Lifetimes, pins: s.pins,
 			messages: u.messages,

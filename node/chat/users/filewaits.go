@@ -1,6 +1,7 @@
 package users
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ var waitCodes = map[content.WaitCause]string{
 	content.WaitStopped: "file_stopped",
 	content.WaitDamaged: "file_damaged",
 	content.WaitLost:    "file_lost",
+	content.WaitClient:  "file_not_fetched",
 }
 
 // fileReason says what holds the file of a message, if that is known. The reasons for which a
@@ -84,4 +86,13 @@ func (s *Service) HasFailedFiles() bool {
 		}
 	}
 	return false
+}
+
+// NoteDownload records whether a TAK client has got a received file from this node. The file's
+// sender is told of a failure, and of a success that follows one.
+func (ms *messages) NoteDownload(ctx context.Context, id chat.MessageID, failed bool) error {
+	_, err := ms.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		return ms.views.fileWaits.NoteDownload(ctx, r, failed)
+	})
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/drawer"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/items"
@@ -21,6 +22,7 @@ type sharedItems struct {
 	rooms   *rooms.Rooms
 	remarks *talk.Remarks
 	items   *items.Shelf
+	drawers *drawer.Drawers
 	rules   *delivery.Rules
 	outbox  *delivery.Outbox
 }
@@ -77,6 +79,9 @@ func (si *sharedItems) put(ctx context.Context, d chat.ItemDraft) (chat.Item, er
 	}
 	v := si.items.View(r)
 	si.items.Settle(context.WithoutCancel(ctx), r)
+	if _, ok := (items.Ref{Space: d.Space}).Attachment(); ok {
+		si.drawers.Tend(context.WithoutCancel(ctx)) // a withdrawn file stops before the caller is answered
+	}
 	return v, nil
 }
 

@@ -48,6 +48,11 @@ func (sn *sender) post(ctx context.Context, a delivery.Address, by delivery.Act,
 		return chat.Message{}, err
 	}
 	defer sn.mu.Finish(&err)
+	return sn.postLocked(ctx, a, by, fill)
+}
+
+// postLocked is post for a caller that holds the lock.
+func (sn *sender) postLocked(ctx context.Context, a delivery.Address, by delivery.Act, fill func(r *history.Record, t *history.Tx) error) (chat.Message, error) {
 	r, fresh, err := sn.outbox.Send(ctx, a, by, fill)
 	if err != nil {
 		return chat.Message{}, err
@@ -123,20 +128,29 @@ func (sn *sender) SendLocation(ctx context.Context, d chat.LocationDraft) (chat.
 // they come; its key is not sent before r has ended without error, and no
 // plaintext reaches the disk. When it returns, the message is durable.
 func (sn *sender) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (chat.Message, error) {
-	if d.Name == "" || len(d.Name) > chat.MaxFileName || !utf8.ValidString(d.Name) || len(d.MediaType) > chat.MaxMediaType || !utf8.ValidString(d.MediaType) {
-		return chat.Message{}, fmt.Errorf("chat: a file has a name of 1 to %d bytes of UTF-8 and a media type of at most %d: %w", chat.MaxFileName, chat.MaxMediaType, chat.ErrInvalid)
-	}
-	if d.Burn < 0 || d.Burn > delivery.EnvelopeMax {
-		return chat.Message{}, fmt.Errorf("chat: a burn time has 0 to %v: %w", delivery.EnvelopeMax, chat.ErrInvalid)
+	if err := checkFileDraft(d); err != nil {
+		return chat.Message{}, err
 	}
 	a := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL}
 	if known, err := sn.mayPost(a, d.Once); err != nil {
 		return chat.Message{}, err
+	} else if d.ContentID != "" {
+		return sn.sendShared(ctx, d, a, r)
 	} else if known {
 		return sn.repeatFile(ctx, d, a, r)
 	}
 	sum := newFileSum()
 	return sn.postFile(ctx, d, a, io.TeeReader(r, sum), func() (delivery.Act, error) { return delivery.FileAct(d, a, sum) })
+}
+
+func checkFileDraft(d chat.FileDraft) error {
+	if d.Name == "" || len(d.Name) > chat.MaxFileName || !utf8.ValidString(d.Name) || len(d.MediaType) > chat.MaxMediaType || !utf8.ValidString(d.MediaType) {
+		return fmt.Errorf("chat: a file has a name of 1 to %d bytes of UTF-8 and a media type of at most %d: %w", chat.MaxFileName, chat.MaxMediaType, chat.ErrInvalid)
+	}
+	if d.Burn < 0 || d.Burn > delivery.EnvelopeMax {
+		return fmt.Errorf("chat: a burn time has 0 to %v: %w", delivery.EnvelopeMax, chat.ErrInvalid)
+	}
+	return nil
 }
 
 // postFile seals a file and sends it. Its act is named when all was read.
@@ -154,15 +168,7 @@ func (sn *sender) postFile(ctx context.Context, d chat.FileDraft, a delivery.Add
 	var m chat.Message
 	if err == nil {
 		m, err = sn.post(ctx, a, by, func(r *history.Record, t *history.Tx) error {
-			if err := sn.rules.MayShare(chat.TypeFile); err != nil {
-				return err // the policy came while the file was read
-			}
-			r.Type = chat.TypeFile
-			r.Burn = int64(d.Burn / time.Second)
-			r.File = file
-			sn.changes.Keep(t, r)
-			sn.files.PinOp(t, r)
-			return nil
+			return sn.fillFile(t, r, d, file)
 		})
 	}
 	if !sn.pins.Pinned(root) { // refused, or the same act was faster on another connection
@@ -170,6 +176,19 @@ func (sn *sender) postFile(ctx context.Context, d chat.FileDraft, a delivery.Add
 		err = errors.Join(err, sn.Cfg.Blobs.Drop(ctx, root), sn.Cfg.Blobs.Drop(ctx, file.Root))
 	}
 	return m, err
+}
+
+// fillFile makes a new row the message of a stored file.
+func (sn *sender) fillFile(t *history.Tx, r *history.Record, d chat.FileDraft, file *history.FileRecord) error {
+	if err := sn.rules.MayShare(chat.TypeFile); err != nil {
+		return err // the policy came while the file was read
+	}
+	r.Type = chat.TypeFile
+	r.Burn = int64(d.Burn / time.Second)
+	r.File = file
+	sn.changes.Keep(t, r)
+	sn.files.PinOp(t, r)
+	return nil
 }
 
 // mayPost checks an address before anything is read, and tells whether the

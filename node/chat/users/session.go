@@ -36,6 +36,7 @@ type Session struct {
 	*linkedDevices
 	*fetches
 	*obligations
+	*attachments
 
 	talk         *talkParts
 	finder       *finder

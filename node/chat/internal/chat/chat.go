@@ -136,6 +136,7 @@ type File struct {
 	NoInline  bool   // a policy has it downloaded, never shown in place
 
 	Screenshot bool // by the sender's flag, or by its name
+	Filed      bool // it belongs to a list, from which TAK clients download on demand
 }
 
 // A Location is a shared position.
@@ -242,6 +243,10 @@ type FileDraft struct {
 	Screenshot bool
 	Rule       steer.Rule
 	Suite      identity.Suite // chosen by the session, whatever the caller sets
+
+	// ContentID, if not empty, identifies the file's bytes, for instance by a hash. The user's
+	// messages with one ContentID share one encrypted blob, so only the first is read.
+	ContentID string
 }
 
 // A LocationDraft is a position to be sent.

@@ -63,6 +63,7 @@ type Item struct {
 	Changed    time.Time
 	Came       time.Time // when it arrived at this node
 	Expires    time.Time
+	HasFile    bool // it is a saved item whose file has arrived and was checked
 
 	// For a version sent from this device: the number of recipients, those who have it, and
 	// whether sending has failed.
