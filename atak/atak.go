@@ -212,6 +212,15 @@ type File struct {
 	MediaType string
 	Size      int64
 	Complete  bool
+
+	Filed      bool   // it belongs to a mission or to the server's list, and is offered to no device
+	Attachment bool   // it is the saved file of such an entry, and in no chat
+	ContentID  string // for sending: files with one ContentID share one encrypted copy
+
+	// For an outgoing file: the name of a recipient whose device has failed to download it, and
+	// whether a client of every recipient has it.
+	NotFetchedBy string
+	Fetched      bool
 }
 
 // A Position is a device's location, with what the device reports about itself.

@@ -18,6 +18,8 @@ type environment struct {
 	gates  atomic.Pointer[gates] // nil without feeds
 	losses stream.Losses
 
+	preparing chan struct{} // held while a file is copied and checked for a device, to limit the temporary space
+
 	statusMu sync.Mutex  // no other lock is taken under it
 	addrs    [2]net.Addr // stream, https
 	stats    Stats

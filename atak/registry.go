@@ -34,8 +34,6 @@ type registry struct {
 	ids   alias.MessageIDs
 	log   *slog.Logger
 
-	preparing sync.Mutex // serialises the copying and checking of files for the devices
-
 	mu      sync.Mutex
 	devices []knownDevice // most recently connected first
 }

@@ -68,7 +68,7 @@ func New(cfg Config) *Server {
 		cfg.Interval = 30 * time.Second
 	}
 	s := &Server{
-		environment: environment{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.ID()},
+		environment: environment{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.ID(), preparing: make(chan struct{}, 1)},
 		refrain:     stream.NewRefrain(), ready: make(chan struct{}), sessions: make(map[PersonID]*userSession), known: make(map[PersonID]*sessionCache),
 	}
 	s.httpsConns = make(map[*tls.Conn]string)

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,6 +56,7 @@ type fakeUser struct {
 	drafts   []ItemDraft // all that were put
 	open     int
 	fail     error
+	stall    atomic.Bool // sending a file blocks until the session ends
 }
 
 type fakeMessage struct {

@@ -33,13 +33,16 @@ func (h Depot) send(ctx context.Context, to string, f Entry, once string) (strin
 		return "", err
 	}
 	defer r.Close()
+	if r.isLinked() { // a message has it as it is
+		return h.sendPackage(ctx, to, f, once, r)
+	}
 	photo, ok := quickPicture(r, f.Size)
 	if !ok {
-		return h.SendFile(ctx, to, Held{Name: f.Name, Type: PackageType}, once, io.NewSectionReader(r, 0, f.Size))
+		return h.sendPackage(ctx, to, f, once, r)
 	}
 	body := piped(func(w io.Writer) error { return photo.Write(w, r, f.Size) })
 	defer body.Close()
-	return h.SendFile(ctx, to, Held{Name: photo.Name, Type: photo.MediaType}, once, body)
+	return h.SendFile(ctx, to, Held{Name: photo.Name, Type: photo.MediaType, ContentID: "photo of " + f.Hash}, once, body)
 }
 
 func quickPicture(r io.ReaderAt, size int64) (datapkg.Photo, bool) {
@@ -104,6 +107,9 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 	_, err = datapkg.Check(plain, f.Size) // checked whatever its name, because devices recognise a package by its content
 	sentAsPackage := m.Type == PackageType && typeOf(m.Name) == PackageType
 	if err == nil || sentAsPackage && errors.Is(err, datapkg.ErrNoManifest) {
+		if f.Size == m.Size { // or else OpenFile has converted it, as it does a folder
+			h.Spool.link(f.Hash, m.ID)
+		}
 		return f, nil
 	}
 	if safeForDevice(err, m) {

@@ -6,6 +6,7 @@ import (
 
 	"outrider/atak"
 	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/internal/fieldreport"
@@ -34,7 +35,11 @@ func itemOf(i chat.Item) atak.Item {
 // Item notifies a user's clients that an item (a replicated key-value entry, such as a map
 // object) has changed, or that its delivery has progressed.
 func (b *Bridge) Item(user identity.UserID, u chat.Update) {
-	if b != nil && (u.Kind == chat.UpdateItem || u.Item.Personal) && !b.hidesItem(u.Item.Item) {
+	wanted := u.Kind == chat.UpdateItem || u.Item.Personal
+	if _, attached := content.AttachedTo(u.Item.Space); attached {
+		wanted = u.Kind == chat.UpdateFile && u.Item.HasFile
+	}
+	if b != nil && wanted && !b.hidesItem(u.Item.Item) {
 		b.srv.ItemChanged(atak.PersonID(user.String()), itemOf(u.Item.Item))
 	}
 }

@@ -52,7 +52,7 @@ func messageOf(m chat.Message) atak.Message {
 		out.Kind = atak.Text
 	case m.Type == chat.TypeFile && m.File != nil:
 		out.Kind = atak.Package
-		out.File = atak.File{Name: deviceName(m.File), MediaType: m.File.MediaType, Size: int64(m.File.Size), Complete: m.File.Complete}
+		out.File = fileOf(m)
 	case m.Type == chat.TypeLocation && m.State == chat.StateRecalled: // the content is erased, so it is unknown whether it was live
 		out.Kind, out.Gone = atak.Mark, true
 	case m.Type == chat.TypeLocation && m.Location != nil && m.Location.Live:

@@ -150,6 +150,9 @@ func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadClose
 		return nil, atak.ErrNotFound
 	}
 	f, r, err := u.session.OpenFile(ctx, m)
+	if errors.Is(err, chat.ErrGone) || errors.Is(err, chat.ErrNotFound) {
+		return nil, atak.ErrNotFound
+	}
 	if err == nil && f.MediaType == folder.MediaType {
 		r = packaged(m, f.Name, r)
 	}
