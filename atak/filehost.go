@@ -182,19 +182,6 @@ func (h *fileHost) pruneSpool(ctx context.Context) {
 	}
 }
 
-// isFiled reports whether a file belongs to a mission or to the server's file list, from which
-// clients download on demand. The list's subscribers are notified once.
-func (h *fileHost) isFiled(ctx context.Context, m Message) bool {
-	if m.File.MediaType == depot.PackageType { // a package was sent explicitly, so it is offered even if a list has it
-		return false
-	}
-	if _, known := h.filed.get(m.ID); known {
-		return true
-	}
-	kept, err := h.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size)
-	return kept && err == nil && h.filed.add(m.ID, true)
-}
-
 // A messageGetter is a User that can return the current version of one message.
 type messageGetter interface {
 	Message(ctx context.Context, id MessageID) (Message, error)

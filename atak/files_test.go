@@ -17,7 +17,11 @@ import (
 	"outrider/atak/datapkg"
 )
 
-func (u *fakeUser) SendTyped(_ context.Context, to ConversationID, f File, once string, r io.Reader) (MessageID, error) {
+func (u *fakeUser) SendTyped(ctx context.Context, to ConversationID, f File, once string, r io.Reader) (MessageID, error) {
+	if u.stall.Load() {
+		<-ctx.Done()
+		return "", ctx.Err()
+	}
 	b, err := io.ReadAll(r)
 	if err != nil {
 		return "", err

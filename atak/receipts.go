@@ -85,14 +85,21 @@ type receiptTracker struct {
 
 // remember records that a device awaits a message's receipts. Some may have arrived already.
 func (rt *receiptTracker) remember(c *client, id MessageID, s sent) {
-	device := c.key()
+	rt.rememberFor(c.key(), id, s)
+}
+
+// rememberFor is remember for a device that may be away.
+func (rt *receiptTracker) rememberFor(device string, id MessageID, s sent) {
 	if device == "" {
 		return
 	}
 	rt.registry.noteSent(rt.user, device, id, s)
+	clients := rt.clients.all()
 	rt.states.change(id, func(m Message, _ bool) (Message, bool) {
 		m.ID, m.Out = id, true
-		c.mail.inbox.put(m)
+		for _, c := range clients {
+			c.mail.inbox.put(m)
+		}
 		return m, true
 	})
 }
@@ -105,6 +112,7 @@ func (rt *receiptTracker) progress(m Message) {
 	clients := rt.clients.all()
 	rt.states.change(m.ID, func(old Message, _ bool) (Message, bool) {
 		now := Message{ID: m.ID, Out: true, Delivered: old.Delivered || m.Delivered || m.Read, Read: old.Read || m.Read, Failed: m.Failed}
+		now.File = File{NotFetchedBy: m.File.NotFetchedBy, Fetched: m.File.Fetched}
 		for _, c := range clients {
 			c.mail.inbox.put(now)
 		}
@@ -144,6 +152,20 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 		file += " “" + s.tag + "”"
 	}
 	switch delivered := m.Delivered || m.Read; {
+	case s.File && m.File.NotFetchedBy != "":
+		who := m.File.NotFetchedBy
+		if s.ID != "" {
+			add("unfetched", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, "the device of "+who+" has not downloaded it"))
+		}
+		say("at-node", file+" is on the node of "+who+", but their device has failed to download it. They can open it in the web app.")
+	case s.File && delivered && has(key("at-node")):
+		if !m.File.Fetched {
+			break
+		}
+		if s.ID != "" {
+			add("fetched", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, ""))
+		}
+		say("downloaded", file+" has now reached "+to+".")
 	case s.File && delivered:
 		if s.ID != "" {
 			add("delivered", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, ""))

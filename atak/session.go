@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,7 @@ type userSession struct {
 
 	inbox   *mailbox      // messages from the node
 	changes *changes      // items from the node
+	entries *changes      // those of them that concern files
 	over    chan struct{} // closed by shut
 	shut    func()        // ends the session
 
@@ -38,6 +40,7 @@ type userSession struct {
 	receipts  *receiptTracker
 	marks     *markTracker // positions that were sent once, as opposed to live ones
 	files     *fileHost
+	outgoing  *sendQueue // the devices' file offers, until they are messages
 	maps      *mapHost
 	people    *board.People
 	board     *board.Objects // map objects and alerts
@@ -66,11 +69,12 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 	objects.AsPerson = dir.showRemote
 	return &userSession{
 		env: env, user: u, self: self, spool: sp, groupIndex: groups, registry: reg,
-		inbox: newMailbox(math.MaxInt), changes: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),
+		inbox: newMailbox(math.MaxInt), changes: newChanges(), entries: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),
 		clients: clients, directory: dir, maps: host, people: people, board: objects,
 		positions: &positionSender{cfg: &env.cfg, losses: &env.losses, user: u, self: self, groupIndex: groups, clients: clients, ready: make(chan struct{}, 1)},
 		receipts:  &receiptTracker{losses: &env.losses, user: u, registry: reg, clients: clients, states: cache.states},
 		marks:     &markTracker{voice: env.voice(), clients: clients, shown: newRecentByID[mark]()},
+		outgoing:  openSendQueue(filepath.Join(env.cfg.Dir, "offers", string(self.ID)), sp, env.log),
 		files: &fileHost{
 			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, groupIndex: groups, registry: reg, upkeep: newFileUpkeep(),
 			clients: clients, directory: dir, board: objects, spool: sp, filed: cache.filed, hosts: cache.hosts, addrs: env.listenAddrs,
@@ -84,6 +88,9 @@ func (us *userSession) run(ctx context.Context) {
 	var worker sync.WaitGroup
 	worker.Go(func() { us.files.pruneSpool(ctx) })
 	worker.Go(func() { us.files.upkeep.run(ctx, us.files.depot(), us.env.log) })
+	worker.Go(func() { us.followEntries(ctx) })
+	worker.Go(func() { us.outgoing.saveUntil(ctx) })
+	worker.Go(func() { us.outgoing.run(ctx, us.sendOffered) })
 	defer worker.Wait()
 	defer stop()
 	defer us.clients.end()
@@ -104,13 +111,17 @@ func (us *userSession) run(ctx context.Context) {
 			}
 		case <-us.changes.ready:
 			for _, it := range us.changes.take() {
-				us.itemChanged(ctx, it)
+				if isAboutEntry(it) {
+					us.entries.put(it)
+				} else {
+					us.itemChanged(ctx, it)
+				}
 			}
 		case <-us.positions.ready:
 			us.positions.sendDue(ctx, us.positions.interval())
 		case <-tick.C:
 			tick.Reset(us.env.cfg.aligned(time.Second))
-			if us.clients.endIfIdle() {
+			if us.outgoing.isEmpty() && us.clients.endIfIdle() {
 				us.positions.sendDue(ctx, 0) // send each device's last position
 				return
 			}
@@ -207,6 +218,7 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 	switch kind := e.Type; {
 	case us.files.takes(ctx, c, e):
 	case kind == "t-x-c-t":
+		us.outgoing.save() // the answer tells a program that its earlier events are durable
 		c.send(us.env.pong())
 	case kind == "t-x-takp-q":
 		c.negotiate(&e)
@@ -221,12 +233,7 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 	case kind == "b-f-t-r":
 		us.handleFileOffer(ctx, c, e)
 	case kind == "b-f-t-a":
-		a := e.Find("ackresponse")
-		c.mail.offers.answered(MessageID(a.Attr("uid")))
-		if a.Attr("success") == "true" {
-			c.acknowledged(a.Attr("uid"))
-			us.files.Read(ctx, a.Attr("uid"))
-		}
+		c.handleFileAnswer(ctx, e.Find("ackresponse"))
 	case isOwn(&e), c.is(&e):
 		us.handlePosition(ctx, c, e)
 	case kind == object.Cancel:

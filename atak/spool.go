@@ -2,6 +2,7 @@ package atak
 
 import (
 	"context"
+	"errors"
 	"io"
 	"path/filepath"
 	"slices"
@@ -40,6 +41,7 @@ func (s *Server) openSpool(user User) (*spool, error) {
 	sp.Room = s.cfg.Room
 	if keys, ok := user.(messageKeys); ok {
 		sp.MessageKey = keys.MessageKey
+		sp.OpenMessage = func(id string) (io.ReadCloser, error) { return user.OpenFile(context.Background(), MessageID(id)) }
 	}
 	return sp, nil
 }
@@ -62,9 +64,10 @@ func (s *Server) sweepSpools(ctx context.Context) error {
 
 // A Filer is a User that also gives access to the files of its conversations.
 type Filer interface {
-	// SendTyped is like SendFile, for a file that is not a data package.
+	// SendTyped is like SendFile, with the file's media type and content id.
 	SendTyped(ctx context.Context, to ConversationID, f File, once string, r io.Reader) (MessageID, error)
-	// Files lists a conversation's messages that have a file, including the user's own.
+	// Files lists a conversation's messages that have a file, including the user's own. Attachments
+	// come first.
 	Files(ctx context.Context, in ConversationID) ([]Message, error)
 }
 
@@ -82,7 +85,7 @@ type Track struct {
 
 // heldOf describes a message's file for package depot.
 func heldOf(m Message) depot.Held {
-	return depot.Held{ID: string(m.ID), Name: m.File.Name, Type: m.File.MediaType, Size: m.File.Size, Sender: m.Peer.Name}
+	return depot.Held{ID: string(m.ID), Name: m.File.Name, Type: m.File.MediaType, Size: m.File.Size, Sender: m.Peer.Name, Filed: m.File.Filed}
 }
 
 func (h *fileHost) Files(ctx context.Context, in string) (out []depot.Held, err error) {
@@ -100,12 +103,28 @@ func (h *fileHost) Files(ctx context.Context, in string) (out []depot.Held, err 
 }
 
 func (h *fileHost) SendFile(ctx context.Context, to string, f depot.Held, once string, r io.Reader) (string, error) {
-	if u, ok := h.user.(Filer); ok && f.Type != depot.PackageType {
-		id, err := u.SendTyped(ctx, ConversationID(to), File{Name: f.Name, MediaType: f.Type}, once, r)
+	if u, ok := h.user.(Filer); ok {
+		id, err := u.SendTyped(ctx, ConversationID(to), File{Name: f.Name, MediaType: f.Type, ContentID: f.ContentID}, once, r)
 		return string(id), err
 	}
 	id, err := h.user.SendFile(ctx, ConversationID(to), f.Name, once, r)
 	return string(id), err
+}
+
+// A fileAttacher is a User that can store the file of an item as a saved file, which reaches later
+// members and ends with the item.
+type fileAttacher interface {
+	// Attach takes the id of a message that has the file already, or "".
+	Attach(ctx context.Context, item ItemDraft, f File, source MessageID, r io.Reader) error
+}
+
+func (h *fileHost) Attach(ctx context.Context, in string, f mission.File, source string, r io.Reader) error {
+	u, ok := h.user.(fileAttacher)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	item := ItemDraft{To: ConversationID(in), Space: f.Space, Key: f.Hash}
+	return u.Attach(ctx, item, File{Name: f.Name, MediaType: f.Type, ContentID: f.Hash}, MessageID(source), r)
 }
 
 func (h *fileHost) OpenFile(ctx context.Context, id string) (io.ReadCloser, error) {

@@ -25,7 +25,8 @@ type record struct {
 	Entry
 	Salt []byte `json:"salt,omitempty"` // nil for an upload, whose data begins with it
 
-	keys []messageKey // of the live messages that have this file
+	keys   []messageKey // of the live messages that have this file
+	linked bool         // each of those messages has exactly these bytes, and the spool has no data file
 }
 
 type messageKey struct {
@@ -38,6 +39,7 @@ type messageKey struct {
 type meta struct {
 	*Entry
 	Copies []sealedRecord `json:"copies,omitempty"`
+	Links  []sealedRecord `json:"links,omitempty"` // in place of Copies if the record is linked
 }
 
 type sealedRecord struct {
@@ -59,6 +61,9 @@ func (r record) encode() ([]byte, error) {
 	for _, k := range r.keys {
 		m.Copies = append(m.Copies, sealedRecord{k.message, (&Spool{key: k.key}).Seal("copy", plain)})
 	}
+	if r.linked {
+		m = meta{Links: m.Copies}
+	}
 	return json.Marshal(m)
 }
 
@@ -71,6 +76,9 @@ func (s *Spool) decode(plain []byte) (r record, err error) {
 	}
 	if m.Entry != nil {
 		return record{Entry: *m.Entry}, nil
+	}
+	if len(m.Links) > 0 {
+		m.Copies, r.linked = m.Links, true
 	}
 	why := errEnded
 	for _, c := range m.Copies {
@@ -111,7 +119,7 @@ func (s *Spool) bind(hash, message string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, r, err := s.find(hash)
-	if err != nil {
+	if err != nil || r.linked {
 		return err
 	}
 	if r.keys, err = s.with(r.keys, message); err != nil {

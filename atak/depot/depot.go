@@ -50,6 +50,11 @@ type Held struct {
 	ID, Name, Type string
 	Size           int64
 	Sender         string // the sender's name, for a received file
+	Filed          bool   // it was sent for a drawer's entry
+
+	// ContentID identifies the bytes of a file that is to be sent. Files with one ContentID share one
+	// encrypted copy.
+	ContentID string
 }
 
 // A Host gives a Depot access to one user's messages, map and clients. The bridge implements it.

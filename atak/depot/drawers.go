@@ -83,15 +83,26 @@ func (h Depot) Stat(ctx context.Context, hash string) (mission.File, error) {
 	return fileOf(f), err
 }
 
-// Share implements mission.Files. It sends a file from the spool to a room, unless the room has
-// that file already.
+// An attacher is a Host that can store a file as a saved file that belongs to a drawer's entry.
+type attacher interface {
+	// Attach takes the id of a message that has the file already, or "". It returns
+	// errors.ErrUnsupported, without reading r, if the user has no saved files.
+	Attach(ctx context.Context, in string, f mission.File, source string, r io.Reader) error
+}
+
+// Share implements mission.Files. It attaches a file from the spool to its entry in a room. The
+// content travels only if the room lacks it. The upload stays, so that a client can move a file from
+// one mission to another.
 func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
-	if id, err := h.locate(ctx, in, f); err == nil {
-		return h.Spool.sent(f.Hash, id)
-	} else if !errors.Is(err, mission.ErrOnItsWay) {
+	id, err := h.locate(ctx, in, f)
+	if err != nil && !errors.Is(err, mission.ErrOnItsWay) {
 		return err
 	}
-	r, err := h.Spool.open(Entry{Hash: f.Hash, Size: f.Size})
+	stored, err := h.file(ctx, f.Hash)
+	if err != nil {
+		return err
+	}
+	r, err := h.Spool.open(stored)
 	if err != nil {
 		return err
 	}
@@ -99,7 +110,15 @@ func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
 	if f.Type == PackageType {
 		f.Type = zipType
 	}
-	id, err := h.SendFile(ctx, in, Held{Name: f.Name, Type: f.Type}, "", io.NewSectionReader(r, 0, f.Size))
+	body := io.NewSectionReader(r, 0, stored.Size)
+	if host, ok := h.Host.(attacher); ok && f.Space != "" {
+		if err := host.Attach(ctx, in, f, id, body); !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
+	if id == "" {
+		id, err = h.SendFile(ctx, in, Held{Name: f.Name, Type: f.Type, ContentID: f.Hash}, "", body)
+	}
 	if err != nil {
 		return err
 	}
@@ -155,7 +174,13 @@ func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 		h.explain("“"+datapkg.FileName(f.Name)+"” was not given to your device", err)
 		return f, errors.Join(err, h.Spool.remove(f.Hash))
 	}
-	h.Read(ctx, id)
+	h.Spool.link(f.Hash, id)
+	same, _ := h.candidates(ctx, e.In, e.File) // after an error they stay unread
+	for _, m := range same {
+		if m.ID == id || m.Filed {
+			h.Read(ctx, m.ID)
+		}
+	}
 	return f, nil
 }
 

@@ -40,6 +40,9 @@ type Spool struct {
 	// MessageKey returns a key that is erased with its message, and ErrNotFound after that. If it
 	// is nil, files are deleted only by age.
 	MessageKey func(message string) ([32]byte, error)
+	// OpenMessage opens the file of a message. If it and MessageKey are set, the spool keeps no
+	// second copy of such a file (see links.go).
+	OpenMessage func(message string) (io.ReadCloser, error)
 	// Room returns an error if the disk has no space for n more bytes. It may be nil.
 	Room func(n int64) error
 
@@ -197,6 +200,9 @@ func (s *Spool) addCopy(message string, e Entry, wantHash string, r io.Reader) (
 	}
 	e.At = s.now().UTC()
 	at, old, _ := s.find(e.Hash)
+	if bound && old.linked {
+		return e, nil // another message has these bytes
+	}
 	next := record{Entry: e}
 	if bound {
 		next.Salt = salt
@@ -373,6 +379,8 @@ type spoolFile struct {
 	size  int64
 	at    int64 // index of the chunk that the field "plain" holds, or -1
 	plain []byte
+
+	link *messageReader // the source of a linked file while f is nil
 }
 
 // open opens a file for reading; the caller closes it.
@@ -382,6 +390,9 @@ func (s *Spool) open(e Entry) (*spoolFile, error) {
 	at, r, err := s.find(e.Hash)
 	if err != nil {
 		return nil, err
+	}
+	if r.linked {
+		return s.openLinked(r)
 	}
 	f, err := os.Open(at.path(e.Hash, ".data"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -397,7 +408,12 @@ func (s *Spool) open(e Entry) (*spoolFile, error) {
 	return &spoolFile{f: f, aead: at.seal(salt, "data"), size: e.Size, at: -1}, nil
 }
 
-func (f *spoolFile) Close() error { return f.f.Close() }
+func (f *spoolFile) Close() error {
+	if f.f == nil {
+		return f.link.Close()
+	}
+	return f.f.Close()
+}
 
 // ReadAt decrypts the chunks that it needs. It is not safe for concurrent use.
 func (f *spoolFile) ReadAt(b []byte, off int64) (n int, err error) {
@@ -417,6 +433,9 @@ func (f *spoolFile) ReadAt(b []byte, off int64) (n int, err error) {
 func (f *spoolFile) load(i int64) error {
 	if f.at == i {
 		return nil
+	}
+	if f.f == nil {
+		return f.loadLinked(i)
 	}
 	sealed := make([]byte, min(chunkSize, f.size-i*chunkSize)+sealSize)
 	_, err := f.f.ReadAt(sealed, saltSize+i*(chunkSize+sealSize))

@@ -9,7 +9,7 @@ import (
 )
 
 // A File describes a file in a [Drawer], a shared list of files. The file's content travels
-// separately, as an ordinary file message in the same room, and is matched by name and size.
+// separately in the same room, as a saved file and as a message, and is matched by name and size.
 // Any file that was sent in a conversation can therefore be added to that conversation's
 // drawer.
 type File struct {
@@ -20,6 +20,7 @@ type File struct {
 	Creator string `json:"creator,omitempty"` // uid of a device
 
 	Meta marti.Meta `json:"meta,omitzero"`
+	Space string `json:"-"` // namespace of the entry; set for Files.Share, which attaches the content to it
 }
 
 // An Entry is a File as a drawer lists it.
@@ -65,6 +66,7 @@ func (d Drawer) Add(ctx context.Context, files Files, f File) error {
 	if err := write(ctx, d.store, d.in, d.space, f.Hash, f); err != nil {
 		return err
 	}
+	f.Space = d.space
 	err := files.Share(ctx, d.in, f)
 	if err != nil {
 		err = errors.Join(err, d.Remove(context.WithoutCancel(ctx), f.Hash))
@@ -72,7 +74,7 @@ func (d Drawer) Add(ctx context.Context, files Files, f File) error {
 	return err
 }
 
-// Remove removes an entry. The file's message stays in the conversation.
+// Remove removes an entry. The content that was attached to it ends with it.
 func (d Drawer) Remove(ctx context.Context, hash string) error {
 	return erase(ctx, d.store, d.in, d.space, hash)
 }
