@@ -106,10 +106,7 @@ func (c *Client) Share(ctx context.Context, name string, data []byte, callsign s
 	if err != nil {
 		return "", err
 	}
-	return hash, c.Send(Event(NewID(), "b-f-t-r", "h-e", 10*time.Second,
-		cot.E("fileshare", "filename", name, "senderUrl", string(where), "sizeInBytes", fmt.Sprint(len(data)), "sha256", hash, "senderUid", c.o.UID,
-			"senderCallsign", c.o.Callsign, "name", name),
-		cot.E("ackrequest", "uid", NewID(), "ackrequested", "true", "tag", name), cot.E("marti").With(cot.E("dest", "callsign", callsign))))
+	return hash, c.Offer(Upload{Name: name, Hash: hash, URL: string(where), Size: len(data)}, callsign)
 }
 
 // Fetch downloads the data package of an offer, verifies its hash, and acknowledges it.
