@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,7 +16,6 @@ import (
 	"time"
 
 	"outrider/atak/cot"
-	"outrider/atak/datapkg"
 	"outrider/atak/tak"
 	"outrider/field-tests/takclient"
 	"outrider/node"
@@ -24,24 +24,14 @@ import (
 
 // TestTAKWeek plays a week of 12 TAK devices on four whole nodes, with absences, partitions
 // and restarts. Each device must get each text, file, marker and receipt exactly once, counted
-// on the wire. WEEK_SEED chooses another week.
+// on the wire. Packages go to teams and to the server, where some are withdrawn. Every device, and
+// two users who join during the week, can download the others. WEEK_SEED chooses another week.
 func TestTAKWeek(t *testing.T) {
 	seed := uint64(1)
 	if os.Getenv("WEEK_SEED") != "" {
 		seed = number(t, "WEEK_SEED")
 	}
-	home.SealAtFloor()
-	dir, a := scratch(t), newRealTimePool()
-	defer a.close()
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(began))
-		w := &takWeek{t: t, rand: rand.New(rand.NewPCG(seed, 0)), files: map[*board]*memSocket{}}
-		u, err := newUnit(t.Context(), filepath.Join(dir, "unit"), names[:4])
-		w.must(err)
-		w.world, err = newWorld(Config{Seed: seed}, u, dir, a, slog.New(slog.DiscardHandler))
-		w.must(err)
-		defer w.night()
-		w.begin = time.Now()
+	playTAK(t, seed, func(w *takWeek) {
 		w.enrol()
 		w.gather()
 		for day := range 7 {
@@ -50,11 +40,19 @@ func TestTAKWeek(t *testing.T) {
 			}
 			w.night()
 			time.Sleep(time.Until(w.begin.Add(time.Duration(day+1) * 24 * time.Hour)))
+			var joined []*person
+			if day == 2 || day == 5 {
+				joined = w.hostUsers(fmt.Sprint("Newcomer ", day))
+			}
 			for _, b := range w.boards {
 				w.must(b.up())
 			}
+			for _, p := range joined {
+				w.newcomers = append(w.newcomers, w.newDevice(p, 0))
+			}
 			if day == 3 || day == 6 { // before anything expires
 				w.gather()
+				w.checkServerPackages()
 			}
 		}
 		w.reconnectAll()
@@ -62,13 +60,40 @@ func TestTAKWeek(t *testing.T) {
 	})
 }
 
+// playTAK runs a test in virtual time, with four nodes that have not started yet.
+func playTAK(t *testing.T, seed uint64, play func(*takWeek)) {
+	dir, pool := scratch(t), newRealTimePool()
+	defer pool.close()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(began))
+		w := newTAKWeek(t, seed, dir, pool)
+		defer w.night()
+		play(w)
+	})
+}
+
+func newTAKWeek(t testing.TB, seed uint64, dir string, pool realTimePool) *takWeek {
+	home.SealAtFloor()
+	w := &takWeek{t: t, rand: rand.New(rand.NewPCG(seed, 0)), files: map[*board]*memSocket{}}
+	u, err := newUnit(t.Context(), filepath.Join(dir, "unit"), names[:4])
+	w.must(err)
+	w.world, err = newWorld(Config{Seed: seed}, u, dir, pool, slog.New(slog.DiscardHandler))
+	w.must(err)
+	w.begin = time.Now()
+	return w
+}
+
 type takWeek struct {
 	*world
-	t       *testing.T
+	t       testing.TB
 	rand    *rand.Rand
 	devices []*takDevice
 	files   map[*board]*memSocket
 	acts    int
+
+	newcomers    []*takDevice // they connect only when all gather
+	packages     []*serverPackage
+	teamPackages int
 }
 
 type takDevice struct {
@@ -103,8 +128,7 @@ func (w *takWeek) must(err error) {
 	}
 }
 
-func (w *takWeek) enrol() {
-	const stream = "127.0.0.1:8089"
+func (w *takWeek) startBridges() {
 	for _, b := range w.boards {
 		b.adjustOptions = func(o *node.Options, l *nodeRun) {
 			files := newMemSocket()
@@ -118,28 +142,39 @@ func (w *takWeek) enrol() {
 		}
 		w.must(b.up())
 	}
+}
+
+func (w *takWeek) enrol() {
+	w.startBridges()
 	w.gather()
 	for _, b := range w.boards {
 		for i := range 3 {
-			var pkg []byte
-			request := map[string]string{"name": b.name + " " + surname, "password": userPassword, "host": "127.0.0.1"}
-			w.must(b.owner.request(apiCall{method: "POST", path: "/v1/atak/clients", body: request}, &pkg))
-			id, err := takclient.Import(pkg)
-			w.must(err)
-			d := &takDevice{board: b, got: map[string]int{}, want: map[string]int{}}
-			d.options = takclient.Options{
-				Identity: id, Stream: stream, HTTPS: "127.0.0.1:8443", UID: fmt.Sprintf("ANDROID-%016x", w.rand.Uint64()), Callsign: fmt.Sprint(b.name, "-", i), Proto: i < 2,
-				Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
-					if addr != stream {
-						return w.files[b].dial(ctx)
-					}
-					conn, err := b.running().tak.dial(ctx)
-					return countedConn{conn, &d.bytes}, err
-				},
-			}
-			w.devices = append(w.devices, d)
+			w.devices = append(w.devices, w.newDevice(b.owner, i))
 		}
 	}
+}
+
+// newDevice enrols a user's device number i.
+func (w *takWeek) newDevice(p *person, i int) *takDevice {
+	const stream = "127.0.0.1:8089"
+	b := p.board
+	var pkg []byte
+	request := map[string]string{"name": p.name + " " + surname, "password": userPassword, "host": "127.0.0.1"}
+	w.must(p.request(apiCall{method: "POST", path: "/v1/atak/clients", body: request}, &pkg))
+	id, err := takclient.Import(pkg)
+	w.must(err)
+	d := &takDevice{board: b, got: map[string]int{}, want: map[string]int{}}
+	d.options = takclient.Options{
+		Identity: id, Stream: stream, HTTPS: "127.0.0.1:8443", UID: fmt.Sprintf("ANDROID-%016x", w.rand.Uint64()), Callsign: fmt.Sprint(p.name, "-", i), Proto: i < 2,
+		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			if addr != stream {
+				return w.files[b].dial(ctx)
+			}
+			conn, err := b.running().tak.dial(ctx)
+			return countedConn{conn, &d.bytes}, err
+		},
+	}
+	return d
 }
 
 func (w *takWeek) connect(d *takDevice) {
@@ -203,7 +238,7 @@ func (w *takWeek) handle(d *takDevice, e takclient.Received) {
 // gather brings all nodes and devices together.
 func (w *takWeek) gather() {
 	w.partition(make([]int, len(w.boards)))
-	for _, d := range w.devices {
+	for _, d := range slices.Concat(w.devices, w.newcomers) {
 		w.connect(d)
 	}
 	for range 4 {
@@ -213,7 +248,7 @@ func (w *takWeek) gather() {
 
 func (w *takWeek) stop(b *board) {
 	w.must(b.down())
-	for _, d := range w.devices {
+	for _, d := range slices.Concat(w.devices, w.newcomers) {
 		if d.board == b && d.Client != nil {
 			d.disconnect()
 		}
@@ -221,7 +256,7 @@ func (w *takWeek) stop(b *board) {
 }
 
 func (w *takWeek) night() {
-	for _, d := range w.devices {
+	for _, d := range slices.Concat(w.devices, w.newcomers) {
 		d.disconnect()
 	}
 	for _, b := range w.boards {
@@ -252,7 +287,13 @@ func (w *takWeek) act(d *takDevice) {
 	peer := w.devices[w.rand.IntN(len(w.devices))]
 	user := takclient.Somebody{UID: "OUTRIDER-" + peer.board.owner.id.String(), Callsign: peer.board.name + " " + surname}
 	gets := func(o *takDevice) bool { return o.board == peer.board }
-	switch kind := w.rand.IntN(4); {
+	switch kind := w.rand.IntN(6); {
+	case kind == 4:
+		name += ".zip"
+		gets = w.sendToTeam(d, name)
+	case kind == 5:
+		w.changeServerPackages(d, name+".zip")
+		gets = func(*takDevice) bool { return false }
 	case kind == 0 || peer == d:
 		w.must(d.Chat(takclient.Somebody{UID: "All Chat Rooms", Callsign: "All Chat Rooms"}, id, name))
 		d.want["tick "+id], gets = 1, func(o *takDevice) bool { return o.board != d.board }
@@ -266,10 +307,8 @@ func (w *takWeek) act(d *takDevice) {
 		w.must(d.Chat(user, id, name))
 		d.want["tick "+id] = 1
 	default:
-		var pkg strings.Builder
-		w.must(datapkg.Make(&pkg, datapkg.Manifest{UID: id, Name: name}, []datapkg.File{{Path: "a/a.txt", Data: []byte(name)}}))
 		name += ".zip"
-		_, err := d.Share(w.t.Context(), name, []byte(pkg.String()), user.Callsign)
+		_, err := d.Share(w.t.Context(), name, w.dataPackage(10), user.Callsign)
 		w.must(err)
 		d.want["ack true "+name] = 1
 	}
@@ -320,5 +359,5 @@ func (w *takWeek) compare() {
 			}
 		}
 	}
-	w.t.Logf("%d acts, %d deliveries", w.acts, total)
+	w.t.Logf("%d acts, %d deliveries, %d team packages", w.acts, total, w.teamPackages)
 }
