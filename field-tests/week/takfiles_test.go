@@ -52,6 +52,13 @@ func (w *takWeek) await(d *takDevice, what string, fits func(takclient.Received)
 	return e
 }
 
+// pingAll keeps the nodes from closing the streams of idle devices.
+func (w *takWeek) pingAll() {
+	for _, d := range slices.Concat(w.devices, w.newcomers) {
+		w.must(d.Ping(w.t.Context()))
+	}
+}
+
 // hostUsers adds users to the admin's node, which must be off.
 func (w *takWeek) hostUsers(names ...string) (added []*person) {
 	h, err := node.OpenHome(w.boards[0].dir())
@@ -111,12 +118,14 @@ func (w *takWeek) checkServerPackages() {
 		if !strings.HasSuffix(d.options.Callsign, "-0") {
 			continue
 		}
+		w.pingAll()
 		list := w.marti(d, "GET", "sync/search?keywords=missionpackage&tool=public", "")
 		for _, p := range w.packages {
 			if !p.isRecent() {
 				continue
 			}
 			checked[p.withdrawn]++
+			w.pass(time.Second) // all devices share one address and its 16 connections, and closing TLS over a pipe can take 5 s
 			data, err := d.Marti(w.t.Context(), "GET", "sync/content?hash="+p.Hash, nil)
 			listed, has := bytes.Contains(list, []byte(p.Hash)), bytes.Equal(data, p.data)
 			if want := !p.withdrawn; listed != want || has != want {
@@ -226,6 +235,7 @@ func TestTAKTeamPackageTravelsOnce(t *testing.T) {
 				for i, member := range team {
 					w.must(sender.Offer(u, member))
 					w.pass(pause)
+					w.pingAll()
 					if pause > 0 && i == 5 {
 						meter.read()
 						w.stop(sender.board)
