@@ -67,6 +67,7 @@ func playTAK(t *testing.T, seed uint64, play func(*takWeek)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
 		w := newTAKWeek(t, seed, dir, pool)
+		defer time.Sleep(6 * time.Second) // if both ends of a pipe close TLS at once, each blocks for its timeout of 5 s
 		defer w.night()
 		play(w)
 	})
