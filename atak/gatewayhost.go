@@ -246,7 +246,7 @@ func (h *gatewayHost) SendText(ctx context.Context, member, text, once string) (
 }
 
 func (h *gatewayHost) SendFile(ctx context.Context, member, name, hash, once string, r io.Reader) (string, error) {
-	f := File{Name: name, MediaType: depot.PackageType}
+	f := File{Name: name, MediaType: depot.PackageType, ContentID: "tak server " + hash} // r fails unless it has that hash
 	return h.withUser(ctx, member, func(in ConversationID) (MessageID, error) { return h.user.SendTyped(ctx, in, f, once, r) })
 }
 
