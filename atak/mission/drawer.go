@@ -19,8 +19,8 @@ type File struct {
 	Size    int64  `json:"size"`
 	Creator string `json:"creator,omitempty"` // uid of a device
 
-	Meta marti.Meta `json:"meta,omitzero"`
-	Space string `json:"-"` // namespace of the entry; set for Files.Share, which attaches the content to it
+	Meta  marti.Meta `json:"meta,omitzero"`
+	Space string     `json:"-"` // namespace of the entry; set for Files.Share, which attaches the content to it
 }
 
 // An Entry is a File as a drawer lists it.
