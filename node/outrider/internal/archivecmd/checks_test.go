@@ -32,7 +32,7 @@ func TestEveryCommandReportsWhatItMeets(t *testing.T) {
 	if err := errors.Join(j.Append(&text, &file), j.Close()); err != nil {
 		t.Fatal(err)
 	}
-	run := func(command func(*cli.App) *cobra.Command, args string, wantExit int, want string) {
+	run := func(command func(*cli.App) *cobra.Command, args string, wantExit cli.ExitCode, want string) {
 		t.Helper()
 		var out strings.Builder
 		a := &cli.App{Out: io.Discard, Err: &out, DirFlag: t.TempDir(), Env: func(string) string { return "" }}
@@ -40,7 +40,7 @@ func TestEveryCommandReportsWhatItMeets(t *testing.T) {
 		c.SilenceErrors, c.SilenceUsage = true, true
 		c.SetArgs(append([]string{dir}, strings.Fields(args)...))
 		exit := a.Report(c.ExecuteContext(t.Context()))
-		if exit != wantExit || !strings.Contains(out.String(), want) {
+		if exit != int(wantExit) || !strings.Contains(out.String(), want) {
 			t.Errorf("%s %s: exit %d with %q, want %d with %q", c.Name(), args, exit, &out, wantExit, want)
 		}
 	}
