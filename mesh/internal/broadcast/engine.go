@@ -193,6 +193,9 @@ func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
 // a copy costs no more than a request and its answer, and saves their delay.
 func (e *Engine) copies(now Time, class Class, targets int) int {
 	loss, crowded := e.meter.lossPercent(), e.meter.queue > 3*e.timing().frame
+	if class == Urgent { // worth a copy on less evidence
+		loss = max(loss, e.meter.earlyLossPercent())
+	}
 	switch {
 	case class <= Mail && loss >= 18 && !crowded:
 		return 2

@@ -31,8 +31,9 @@ type meter struct {
 	empty   time.Duration   // airtime of a frame without content; 0 if it is not known
 	empties []time.Duration // its last seven samples
 
-	queue time.Duration // moving average
-	loss  int           // moving average, in parts of lossUnit
+	queue time.Duration              // moving average
+	loss  int                        // moving average, in parts of lossUnit
+	early struct{ frames, lost int } // counted until that average has left its initial guess
 
 	airtime  [Uses]time.Duration
 	recent   time.Duration       // airtime, decaying over the window
@@ -53,6 +54,7 @@ const (
 
 	minKeying  = 10 * time.Millisecond // less cannot be told from jitter
 	lossUnit   = 100_000
+	lossFrames = 128 // the time constant of the average loss
 	loadWindow = 30 * time.Second
 
 	packetLoadWindow = 5 * time.Minute
@@ -151,13 +153,27 @@ func (m *meter) differs(rate, percent int64) bool {
 // received counts one frame that arrived after some that did not.
 func (m *meter) received(lost int, wait time.Duration) {
 	for range lost {
-		m.loss += (lossUnit - m.loss) / 128
+		m.loss += (lossUnit - m.loss) / lossFrames
 	}
-	m.loss -= m.loss / 128
+	m.loss -= m.loss / lossFrames
+	if m.early.frames < 2*lossFrames {
+		m.early.frames += 1 + lost
+		m.early.lost += lost
+	}
 	m.queue += (min(wait, 2*m.queue+time.Second, 20*time.Second) - m.queue) / 8
 }
 
 func (m *meter) lossPercent() int { return m.loss * 100 / lossUnit }
+
+// earlyLossPercent is the plain share of lost frames while the average still lags, and 0 afterwards.
+// A small net hears ten frames a minute, so that lasts long.
+func (m *meter) earlyLossPercent() int {
+	const fewest = 8
+	if m.early.frames < fewest || m.early.frames >= 2*lossFrames {
+		return 0
+	}
+	return m.early.lost * 100 / m.early.frames
+}
 
 // used counts a frame that was sent or heard.
 func (m *meter) used(now Time, size int, payload usage) {
