@@ -22,7 +22,7 @@ const point = (id, lat, properties) => CoT.from_geojson({ id, type: 'Feature', p
 /** @type {Record<string, number>} How often each of the library's calls was made. */
 const runs = {};
 for (const [part, commands] of Object.entries(api).filter(([, value]) => value.api === api)) {
-    for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(commands)).filter((name) => name !== 'constructor')) {
+    for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(commands)).filter((key) => key !== 'constructor')) {
         const original = commands[name].bind(commands);
         runs[`${part}.${name}`] = 0;
         commands[name] = (...args) => {
