@@ -48,8 +48,9 @@ func (t *logChecker) Write(line []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lines++
+	afterTime := line[max(0, bytes.Index(line, []byte(" level="))):] // its seconds can equal a coordinate
 	for _, p := range forbiddenInLogs {
-		if bytes.Contains(line, p) {
+		if bytes.Contains(afterTime, p) {
 			t.leak("the log has %q: %s", p, line)
 		}
 	}
