@@ -14,11 +14,17 @@ import (
 )
 
 func TestTAKPackagesHaveAConstrainedCA(t *testing.T) {
+	for _, host := range []string{"127.0.0.1", "node.example", "198.51.100.7"} {
+		t.Run(host, func(t *testing.T) { wantConstrainedCA(t, host) })
+	}
+}
+
+func wantConstrainedCA(t *testing.T, host string) {
 	h, _, _ := founded(t)
 	r := up(t, h, withBridge(t))
 	var id takclient.Identity
 	wait.NoError(t, "a package", func() (err error) {
-		code, pkg := r.post("/v1/atak/clients", `{"name":"`+aliceName+`","password":"`+alicePassword+`","host":"127.0.0.1"}`)
+		code, pkg := r.post("/v1/atak/clients", `{"name":"`+aliceName+`","password":"`+alicePassword+`","host":"`+host+`"}`)
 		if code != http.StatusCreated {
 			return fmt.Errorf("%d %s", code, pkg)
 		}

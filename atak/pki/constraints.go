@@ -21,24 +21,20 @@ import (
 const sharedNamesFile = "server.names"
 
 // ConstrainedFor returns the CA as a client that dials host should get it: with the same key, and a
-// certificate that is valid only for this machine's addresses and for hosts, which are those given
-// to TLSConfig. If host is a name or a forwarded address, the address behind it may change
-// unnoticed by the client, so the CA is returned as it is.
+// certificate that is valid only for host, for this machine's addresses and for hosts, which are
+// those given to TLSConfig.
 func (ca *CA) ConstrainedFor(host string, hosts []string) (*CA, error) {
-	own, _ := net.InterfaceAddrs() // on error, no host counts as the machine's own
+	own, _ := net.InterfaceAddrs() // on error, only the named hosts are permitted
 	return ca.constrainedFor(host, hosts, own)
 }
 
 func (ca *CA) constrainedFor(host string, hosts []string, own []net.Addr) (*CA, error) {
-	names := addressesOf(own)
-	if !slices.Contains(names, host) {
-		return ca, nil
-	}
 	shared, err := ca.server.recordNames(withoutInterfaces(hosts, own))
 	if err != nil {
 		return nil, err
 	}
-	names = slices.Concat(names, shared, []string{"localhost"}) // an empty list of DNS names would permit all
+	// Without any DNS name or address, all of that type would be permitted.
+	names := slices.Concat(addressesOf(own), shared, []string{host, "localhost", "127.0.0.1"})
 	slices.Sort(names)
 	names = slices.Compact(names)
 

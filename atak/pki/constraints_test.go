@@ -32,8 +32,14 @@ func verify(leaf, anchor *x509.Certificate, host string) error {
 
 func TestAClientsCACertifiesOnlyItsNode(t *testing.T) {
 	tier.Needs(t, "openssl")
+	for _, dialled := range []string{hotspot, "node.example", "alias.example", "203.0.113.9"} {
+		t.Run(dialled, func(t *testing.T) { wantOnlyItsNode(t, dialled) })
+	}
+}
+
+func wantOnlyItsNode(t *testing.T, dialled string) {
 	ca, dir := open(t), t.TempDir()
-	given := must(ca.constrainedFor(hotspot, []string{hotspot, "node.example"}, interfaces(hotspot, "fd00::7")))
+	given := must(ca.constrainedFor(dialled, []string{hotspot, "node.example"}, interfaces(hotspot, "fd00::7")))
 	if given.ID() != ca.ID() {
 		t.Errorf("ID = %s, want %s", given.ID(), ca.ID())
 	}
@@ -43,7 +49,7 @@ func TestAClientsCACertifiesOnlyItsNode(t *testing.T) {
 		return path
 	}
 	for host, want := range map[string]bool{
-		hotspot: true, "fd00::7": true, "node.example": true,
+		dialled: true, hotspot: true, "fd00::7": true, "node.example": true,
 		"10.42.8.1": false, "fd00::8": false, "outrider-abcdef.local": false, "hq.example": false,
 	} {
 		leaf := must(ca.ServerCertificate([]string{host})).Leaf

@@ -169,9 +169,10 @@ func (ca *CA) certificateFor(hosts []string, own []net.Addr, tls12 bool) func(*t
 		names := hosts
 		if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && local.IP != nil {
 			names, _ = ca.server.sharedNames(fixed)
-			names = append(names, local.IP.String())
 			if slices.Contains(hosts, hello.ServerName) {
-				names = append(names, hello.ServerName)
+				names = append(names, hello.ServerName) // without the address, which may be newer than the client's CA
+			} else {
+				names = append(names, local.IP.String())
 			}
 		}
 		cert, err := ca.serverCertificate(names, false)

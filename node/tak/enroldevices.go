@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"outrider/atak"
 	"outrider/atak/enrol"
 	"outrider/mesh/identity"
 	"outrider/node/api/devices"
@@ -89,7 +88,7 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
-	server, err := b.enrolmentCertificate(ca, e.Host)
+	server, err := b.enrolmentCertificate(e.Host)
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
@@ -123,18 +122,23 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	}, nil
 }
 
-// enrolmentCertificate returns what the enrolment port presents to a client that trusts ca and dials host.
-func (b *Bridge) enrolmentCertificate(ca *atak.CA, host string) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
+// enrolmentCertificate returns what the enrolment port presents to a client that dials host.
+func (b *Bridge) enrolmentCertificate(host string) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
 	hosts := append(b.node.hostsOf(b.node.Settings.ATAKEnrollAddr().Addr().AsSlice()), host)
-	if len(ca.Certificate().PermittedIPRanges) == 0 {
-		cert, err := b.ca.ServerCertificate(hosts)
-		return func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &cert, nil }, err
-	}
 	conf, err := b.ca.TLSConfig(hosts, false)
 	if err != nil {
 		return nil, err
 	}
-	return conf.GetCertificate, nil
+	return func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		cert, err := conf.GetCertificate(hello)
+		if err != nil || cert.Leaf.VerifyHostname(host) == nil {
+			return cert, err
+		}
+		// The connection does not show that the client dialled a forwarded address.
+		local, _, _ := net.SplitHostPort(hello.Conn.LocalAddr().String())
+		forwarded, err := b.ca.ServerCertificate([]string{host, local})
+		return &forwarded, err
+	}, nil
 }
 
 // grantIsValid reports whether the user may still act, and has not changed the password since the grant
