@@ -532,15 +532,32 @@ func (c *copies) retire(ctx context.Context, at uint32) error {
 		last, err = c.epochs.Ring.Publication(raw)
 	}
 	if err == nil {
-		err = c.Cfg.Roster.PublishPrekeys(ctx, c.Device, []prekey.Publication{last})
-	}
-	if err == nil {
-		err = c.board.Save(func(b *epochs.BackRecord) { b.Retired = at })
-	}
-	if err == nil {
-		c.screens.Tell(chat.Update{Kind: chat.UpdateContact})
+		c.publishLast(ctx, last, at)
 	}
 	return err
+}
+
+// publishLast stops this machine at once. It stores that only after the last prekey is published,
+// so that retire is repeated after a failure or a crash.
+func (c *copies) publishLast(ctx context.Context, last prekey.Publication, at uint32) {
+	before := c.board.Back.Retired
+	c.board.Back.Retired = at
+	failed := func(err error) {
+		c.board.Back.Retired = before
+		c.progress.lookAgain()
+		c.Cfg.Log.Debug("chat: the last prekey is not published yet", "err", err)
+	}
+	c.hist.Writer.Unlocked(func() error { return c.Cfg.Roster.PublishPrekeys(ctx, c.Device, []prekey.Publication{last}) }, failed)
+	c.hist.Writer.Then(func() {
+		if c.hist.Closed() || c.board.Back.Retired != at {
+			return
+		}
+		if err := c.board.Save(func(b *epochs.BackRecord) { b.Retired = at }); err != nil {
+			failed(err)
+			return
+		}
+		c.screens.Tell(chat.Update{Kind: chat.UpdateContact})
+	})
 }
 
 // handOver asks the authors in a conversation to resend messages for the restored machine. It

@@ -41,6 +41,17 @@ func (c changes) applyTo(v chat.Vault) (err error) {
 	return nil
 }
 
+// split returns parts of at most n changes, which share their values with c.
+func (c changes) split(n int) (parts []changes) {
+	for id, value := range c {
+		if len(parts) == 0 || len(parts[len(parts)-1]) == n {
+			parts = append(parts, changes{})
+		}
+		parts[len(parts)-1][id] = value
+	}
+	return parts
+}
+
 // seal encrypts the changes as the log entry of the given name, with a random nonce.
 func (c changes) seal(key [32]byte, name string) []byte {
 	plain := make([]byte, 0, len(c)*(changeHeader+maxSecret))

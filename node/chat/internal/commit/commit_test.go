@@ -258,6 +258,31 @@ func TestSyncIsOutsideTheLockAndBeforeTheNotice(t *testing.T) {
 	}
 }
 
+func TestLargeCommitSyncsOutsideTheLock(t *testing.T) {
+	const secrets = 3*maxEntryChanges + 1
+	id := func(i int) [16]byte { return [16]byte{byte(i), byte(i >> 8), 1} }
+	s := newSession()
+	s.Start(nil)
+	lockWasFree := false
+	s.store.onSync = func() { s.Peek(func() { lockWasFree = true }) }
+	s.Lock()
+	must(0, s.Commit(t.Context(), chat.PutKV{}))
+	for i := range secrets {
+		must(0, s.secrets.Put(id(i), []byte{byte(i)}))
+	}
+	must(0, s.secrets.Commit())
+	s.Unlock()
+	if !lockWasFree {
+		t.Error("the sync ran under the lock, want it after the release")
+	}
+	after := s.afterPowerCut(1, 0)
+	for i := range secrets {
+		if got, err := after.secrets.Get(id(i)); !bytes.Equal(got, []byte{byte(i)}) {
+			t.Fatalf("secret %d after a power cut = %v, %v; want %d", i, got, err, byte(i))
+		}
+	}
+}
+
 func TestNothingIsAnnouncedAfterAFailedSync(t *testing.T) {
 	for failure, want := range map[error][]string{chat.ErrFull: {"call", "first", "second"}, store.ErrBroken: {"second"}} {
 		s := newSession()

@@ -22,7 +22,7 @@ const (
 	checkpointRetry = time.Minute
 	// maxEntries is the length of the log at which a checkpoint is due earlier.
 	maxEntries = 1024
-	// maxEntryChanges fit in one value of the store. A larger commit goes to the vault's files.
+	// maxEntryChanges fit in one value of the store. A larger commit has several entries.
 	maxEntryChanges = 512
 )
 
@@ -119,21 +119,25 @@ func (v *loggedVault) commit(mayLog, erasing bool) (logged bool, err error) {
 
 // appendEntry moves the staged changes to the log, and reports whether it could. The caller holds mu.
 func (v *loggedVault) appendEntry(erasing bool) bool {
-	if v.head == nil || len(v.staged) > maxEntryChanges {
+	if v.head == nil {
 		return false
 	}
-	name := entryName(v.user, v.next)
-	entry := chat.PutKV{Bucket: BucketLog, Key: name, Value: v.staged.seal(v.head.key, name)}
-	if err := v.store.Stage(context.Background(), entry); err != nil {
+	var entries []chat.Op
+	for _, part := range v.staged.split(maxEntryChanges) {
+		name := entryName(v.user, v.next+uint64(len(entries)))
+		entries = append(entries, chat.PutKV{Bucket: BucketLog, Key: name, Value: part.seal(v.head.key, name)})
+	}
+	if err := v.store.Stage(context.Background(), entries...); err != nil {
 		return false // the files may still have room
 	}
-	v.next++
+	wasShort := v.next-v.head.first < maxEntries
+	v.next += uint64(len(entries))
 	for id, value := range v.staged {
 		v.logged.set(id, value)
 	}
 	clear(v.staged)
 	switch {
-	case v.next-v.head.first == maxEntries:
+	case wasShort && v.next-v.head.first >= maxEntries:
 		v.dueIn(0)
 	case erasing:
 		v.dueIn(checkpointRetry) // in case the section's own checkpoint fails
