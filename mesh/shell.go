@@ -79,6 +79,7 @@ type Shell struct {
 	ready    chan struct{} // closed when the store is restored
 	done     chan struct{} // closed when Run ends
 	retagged chan struct{} // 1 deep: see ServedChanged
+	stored   chan struct{} // see Stored
 	refusals chan struct{} // 1 deep: the store had no space for a file
 	payloads payloads
 	cache    cache
@@ -122,7 +123,7 @@ func NewShell(c ShellConfig) *Shell {
 	}
 	s := &Shell{
 		cfg: c, log: c.Log, in: make(chan Input, inputQueue), ready: make(chan struct{}), done: make(chan struct{}),
-		replies: map[uint64]chan error{}, links: map[LinkID]*shellLink{}, retagged: make(chan struct{}, 1),
+		replies: map[uint64]chan error{}, links: map[LinkID]*shellLink{}, retagged: make(chan struct{}, 1), stored: make(chan struct{}, 1),
 		refusals: make(chan struct{}, 1),
 	}
 	s.payloads.init(payloadBytes)
@@ -181,7 +182,15 @@ func (s *Shell) serve(ctx context.Context, m *Machine) {
 	defer save.Stop()
 	minute := time.NewTimer(s.toNextMinute())
 	defer minute.Stop()
+	signalled := m.idx.LastSeq()
 	for {
+		if last := m.idx.LastSeq(); last != signalled {
+			signalled = last
+			select {
+			case s.stored <- struct{}{}:
+			default:
+			}
+		}
 		var in Input
 		select {
 		case <-ctx.Done():
@@ -367,6 +376,10 @@ func (s *Shell) Arrival(id bundle.ID) (n uint64) {
 	})
 	return n
 }
+
+// Stored returns a channel that is signalled when the result of Arrivals changes. The channel
+// supports one receiver.
+func (s *Shell) Stored() <-chan struct{} { return s.stored }
 
 // Arrivals returns the highest such number when the agent started, and now. Numbers above
 // the first may have been used in an earlier run. ok is false once the agent has ended.

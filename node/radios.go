@@ -35,6 +35,7 @@ func (n *member) openRadios() *packetradio.Service {
 	return packetradio.Open(packetradio.Deps{
 		Dir: n.home.Place(packetradio.Dir), Shelf: n.home.Shelf(), Agent: n.agent, Open: n.around.Radio,
 		Serve:      func(ctx context.Context, c mesh.ChannelConfig) error { return n.reach.ServeRadio(ctx, c) },
+		Changed:    func() { n.chat.Handle(chat.ContactsChanged{}) },
 		Interfaces: n.interfaceNames, Silent: n.silence.On, Now: n.clock.Now, Log: n.log,
 	})
 }

@@ -152,6 +152,9 @@ func (p *Post) Unaged(id bundle.ID) bool { return p.d.Agent.Unaged(id) }
 // whether the bundle came before its sender's key became invalid.
 func (p *Post) Arrival(id bundle.ID) uint64 { return p.d.Agent.Arrival(id) }
 
+// Stored is [mesh.Shell.Stored].
+func (p *Post) Stored() <-chan struct{} { return p.d.Agent.Stored() }
+
 // Arrivals is [mesh.Shell.Arrivals].
 func (p *Post) Arrivals() (atStart, now uint64, ok bool) { return p.d.Agent.Arrivals() }
 

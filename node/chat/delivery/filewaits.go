@@ -180,7 +180,16 @@ func (fw *FileWaits) noteFailure(id chat.MessageID, failed bool) {
 	}
 }
 
-// Review looks at the files that are due. The session calls it every second.
+// Deadline returns when Review next has work, by Clock.Elapsed.
+func (fw *FileWaits) Deadline() time.Duration {
+	next := chat.Never
+	for _, rv := range fw.files.reviews {
+		next = min(next, rv.due)
+	}
+	return next
+}
+
+// Review looks at the files that are due.
 func (fw *FileWaits) Review(ctx context.Context) {
 	for id, rv := range fw.files.reviews {
 		now := fw.Cfg.Clock.Elapsed()

@@ -173,12 +173,19 @@ func (ib *inbox) addPending(ev chat.Arrived) {
 }
 
 // RetryPending retries the bundles that could not be processed earlier.
-func (ib *inbox) RetryPending(ctx context.Context) {
-	ib.retry(ctx)
-	ib.FollowRooms(ctx)
+func (ib *inbox) RetryPending(ctx context.Context) { ib.RetryPendingBetween(ctx, func() {}) }
+
+// RetryPendingBetween is RetryPending, and calls yield after each batch. yield may release the lock.
+func (ib *inbox) RetryPendingBetween(ctx context.Context, yield func()) {
+	ib.retryBetween(ctx, yield)
+	if !ib.hist.Closed() {
+		ib.FollowRooms(ctx)
+	}
 }
 
-func (ib *inbox) retry(ctx context.Context) {
+func (ib *inbox) retry(ctx context.Context) { ib.retryBetween(ctx, func() {}) }
+
+func (ib *inbox) retryBetween(ctx context.Context, yield func()) {
 	urgentFirst := func(a, b chat.Arrived) int { return cmp.Compare(b.Precedence, a.Precedence) }
 	for batch := range slices.Chunk(slices.SortedFunc(maps.Values(ib.pending), urgentFirst), MaxBatch) {
 		if ib.hist.Closed() {
@@ -186,6 +193,7 @@ func (ib *inbox) retry(ctx context.Context) {
 		}
 		// An earlier batch may have caused a retry of its own.
 		ib.openBatch(ctx, slices.DeleteFunc(batch, func(ev chat.Arrived) bool { return ib.pending[ev.ID] != ev }))
+		yield()
 	}
 }
 

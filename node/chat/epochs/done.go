@@ -120,6 +120,13 @@ func (w *Watched) Had(user identity.UserID, id bundle.ID) bool {
 	return w.consumed[0][id] || w.consumed[1][id] || slices.Contains(w.done(id), user)
 }
 
+// Unflushed reports whether Flush has something to store.
+func (w *Watched) Unflushed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.doneBy) > 0
+}
+
 // Flush stores which users have processed which bundles. Most bundles need no entry, because
 // all their readers have processed them by then. Once a minute, Flush also starts a new set of
 // recently consumed bundles in w.consumed, and drops the older of the two sets.

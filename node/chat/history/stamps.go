@@ -26,6 +26,7 @@ type clockLog struct {
 	opened   time.Time     // start of the session, with its monotonic reading
 	wall     time.Time     // the node's clock then
 	off      time.Duration // total adjustment since then
+	looked   int64         // ms of Clock.Elapsed at the last comparison
 	Settings []clockStep   `cbor:"1,keyasint"` // the recorded adjustments, oldest first
 }
 
@@ -49,10 +50,13 @@ func (st *Stamps) Open() {
 func (st *Stamps) Look() {
 	c := &st.clockLog
 	off := st.Cfg.Clock.Now().Sub(c.wall) - time.Since(c.opened)
+	previous := c.looked
+	c.looked = st.Cfg.Clock.Elapsed().Milliseconds()
 	if (off - c.off).Abs() <= stampSlack {
 		return
 	}
-	c.Settings = append(c.Settings, clockStep{At: st.Cfg.Clock.Elapsed().Milliseconds(), By: (off - c.off).Milliseconds()})
+	at := max(previous, c.looked-1) // a timestamp taken from now on needs no correction
+	c.Settings = append(c.Settings, clockStep{At: at, By: (off - c.off).Milliseconds()})
 	c.Settings = c.Settings[max(0, len(c.Settings)-maxClockSteps):]
 	c.off = off
 	b, err := identity.Marshal(*c)

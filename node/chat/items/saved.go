@@ -33,6 +33,9 @@ func (sh *Shelf) SavedAt(at Ref) ([]*history.Record, error) {
 // maxWritten limits the list that Written returns. Further changes are reported by Stirred.
 const maxWritten = 4096
 
+// Changed reports whether Written or Stirred has something to report.
+func (sh *Shelf) Changed() bool { return len(sh.written) > 0 || !sh.noRescanNeeded }
+
 // Written returns the saved items that have a new version since the last call.
 func (sh *Shelf) Written() (list []Ref) {
 	list, sh.written = sh.written, nil

@@ -400,6 +400,21 @@ func New(own history.Owner, below epochs.Parts) *Receipts {
 	return rc
 }
 
+// Deadline returns when the next receipt or tally is due, by Clock.Elapsed.
+func (rc *Receipts) Deadline() time.Duration {
+	next := chat.Never
+	if len(rc.owed) > 0 {
+		next = rc.owedAt
+	}
+	for _, r := range rc.rides {
+		next = min(next, r.until)
+	}
+	for _, due := range rc.tallies.due {
+		next = min(next, due)
+	}
+	return next
+}
+
 // SendDue sends receipts when they have been gathered for long enough. Tallies go by SendTallies.
 func (rc *Receipts) SendDue(ctx context.Context) {
 	if len(rc.owed) > 0 && rc.Cfg.Clock.Elapsed() >= rc.owedAt {

@@ -1,6 +1,8 @@
 package users
 
 import (
+	"context"
+
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
@@ -17,7 +19,8 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 		ix = &index{Index: search.New(&s.words), stamps: stamps}
 		return ix
 	})
-	u := &Session{Owner: own, base: base{own, stored.Hist.Writer, stored.Hist}, pins: s.pins, banner: s.banner, index: ix}
+	u := &Session{Owner: own, base: base{own, stored.Hist.Writer, stored.Hist, stored.Stamps}, pins: s.pins, banner: s.banner, index: ix}
+	u.urgent = urgentWork{waiting: s.inbox.hasUrgent, do: func(ctx context.Context) { s.dispatch(ctx, s.inbox.take()) }}
 	keys := epochs.Build(own, stored, epochs.Deps{Watched: s.watched, Rooms: func() epochs.Rooms { return u.parts.Rooms }})
 	keys.Epochs.Standing.Table = s.formers
 	u.parts = delivery.Build(own, keys, delivery.Deps{

@@ -18,8 +18,9 @@ import (
 //  3. one of the tables that users share (watched, pins, jobs, banner), for a single access
 type base struct {
 	history.Owner
-	mu   *commit.Writer
-	hist *history.History
+	mu         *commit.Writer
+	hist       *history.History
+	clockSteps *history.Stamps
 }
 
 // ifUnlocked runs do under the lock, unless the user has been locked.
@@ -38,6 +39,7 @@ func (b base) lock() error {
 		b.mu.Unlock()
 		return chat.ErrLocked
 	}
+	b.clockSteps.Look() // before any time is stored or shown
 	return nil
 }
 

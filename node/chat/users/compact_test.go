@@ -14,10 +14,15 @@ import (
 
 const hundredBytes = "The second truck has a broken axle, so we are moving its load to the others and will be an hour late"
 
+func (n *node) setPacketRadio(has bool) {
+	n.packetRadio.Store(has)
+	n.svc.Handle(chat.ContactsChanged{})
+}
+
 // plugIn gives the nodes of some people a packet radio.
 func (q *squad) plugIn(who string) {
 	for _, d := range q.who(who) {
-		d.node.packetRadio.Store(true)
+		d.node.setPacketRadio(true)
 	}
 	q.settle()
 }
@@ -39,7 +44,7 @@ func TestWhoGetsTheCompactForm(t *testing.T) {
 		"somebody else's radio": {radios: "C"},
 		"the sender's radio":    {radios: "A", want: envelope.FormUnsigned},
 		"the reader's radio":    {radios: "B", want: envelope.FormUnsigned},
-		"a removed radio":       {radios: "B", prepare: func(q *squad) { q.b.packetRadio.Store(false) }},
+		"a removed radio":       {radios: "B", prepare: func(q *squad) { q.b.setPacketRadio(false) }},
 		"flash":                 {radios: "A", prec: bundle.Flash, want: envelope.FormCompact},
 		"a third device":        {radios: "A", prepare: func(q *squad) { q.another(q.one("A").user) }, want: envelope.FormCompact},
 		"an archive":            {radios: "A", prepare: func(q *squad) { q.nameEverywhere(q.one("C").user) }, want: envelope.FormCompact},

@@ -62,7 +62,7 @@ func (a agent) Watch(add, remove []identity.Tag) {
 	for _, id := range bySeq(a.n.held) {
 		h := a.n.held[id]
 		if !h.consumed && slices.Contains(add, h.b.Header.Tag) {
-			found = append(found, chat.Arrived{ID: id, Tag: h.b.Header.Tag, Kind: h.b.Header.Kind})
+			found = append(found, chat.Arrived{ID: id, Tag: h.b.Header.Tag, Kind: h.b.Header.Kind, Precedence: h.b.Header.Precedence})
 		}
 	}
 	if len(found) == 0 {
@@ -124,6 +124,9 @@ func (a agent) Unaged(id bundle.ID) bool {
 }
 
 func (a agent) Explain(_ context.Context, id bundle.ID) chat.Explanation {
+	if hook := a.n.onExplain.Load(); hook != nil {
+		(*hook)()
+	}
 	a.n.mu.Lock()
 	defer a.n.mu.Unlock()
 	_, purged := a.n.purges[id]
@@ -153,7 +156,10 @@ func (a agent) Arrivals() (atStart, now uint64, ok bool) {
 	return uint64(a.n.seqAtStart), uint64(a.n.seq), true
 }
 
+func (a agent) Stored() <-chan struct{} { return a.n.stored }
+
 func (a agent) Contacts() chat.Contacts {
+	a.n.upkeeps.Add(1)
 	a.n.mu.Lock()
 	defer a.n.mu.Unlock()
 	return chat.Contacts{Neighbours: a.n.neighbours}

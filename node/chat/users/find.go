@@ -142,7 +142,6 @@ func (f *finder) redate(ctx context.Context, conv chat.ConversationID) error {
 	base := clockBase(f.Cfg.Clock)
 	clockWasSet := false
 	err := f.step(ctx, func() error {
-		f.stamps.Look()
 		clockWasSet = base.Sub(cmp.Or(ix.dated[conv], ix.loadedBase)).Abs() > time.Minute
 		return nil
 	})

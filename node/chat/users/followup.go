@@ -27,13 +27,14 @@ func (b *backoff) ran(now, longest time.Duration) {
 	b.next = now + b.pause
 }
 
+func (s *Session) needsFollowUp() bool { return s.parts.Progress.Regrouped || s.parts.Epochs.Unshown }
+
 // followUp does, within a second, the work that events have flagged.
 func (s *Session) followUp(ctx context.Context) {
 	p, now := s.parts, s.Cfg.Clock.Elapsed()
-	flagged := func() bool { return p.Progress.Regrouped || p.Epochs.Unshown }
-	if flagged() && now >= s.schedule.regroup.next {
+	if s.needsFollowUp() && now >= s.schedule.regroup.next {
 		s.runSteps(ctx, p.Epochs.ShowAgain, s.regroup, p.Marks.TellOwed, p.Changes.Ask)
-		if flagged() {
+		if s.needsFollowUp() {
 			s.schedule.regroup.ran(now, failurePause)
 		} else {
 			s.schedule.regroup.ran(now, crowdPause)

@@ -17,6 +17,7 @@ type mailbox struct {
 
 	mu       sync.Mutex
 	logins   []resumeSession
+	catchUps []resumeSession                  // logins whose second part is still to be done
 	arrivals [bundle.Flash + 1][]chat.Arrived // by precedence
 	queued   map[bundle.ID]bool               // the bundles in arrivals
 	others   []any
@@ -26,6 +27,7 @@ type mailbox struct {
 // A round is the work that the loop does before it looks into the mailbox again.
 type round struct {
 	logins   []resumeSession
+	catchUps []resumeSession
 	others   []any
 	arrivals []chat.Arrived
 }
@@ -64,13 +66,22 @@ func (m *mailbox) signal() {
 	}
 }
 
+// hasUrgent reports whether IMMEDIATE or FLASH bundles wait.
+func (m *mailbox) hasUrgent() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.arrivals[bundle.Flash])+len(m.arrivals[bundle.Immediate]) > 0
+}
+
 // take returns the next round. While IMMEDIATE or FLASH bundles wait, it has only those, and the
 // logins whose sessions may need to open them.
 func (m *mailbox) take() round {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := round{logins: takeFirst(&m.logins, len(m.logins)), arrivals: m.takeArrivals(bundle.Flash, bundle.Immediate)}
+	m.catchUps = append(m.catchUps, r.logins...)
 	if len(r.arrivals) == 0 {
+		r.catchUps = takeFirst(&m.catchUps, len(m.catchUps))
 		r.arrivals = m.takeArrivals(bundle.Priority, bundle.Routine)
 		r.others = takeFirst(&m.others, delivery.MaxBatch)
 	}
@@ -80,7 +91,7 @@ func (m *mailbox) take() round {
 			delete(m.progress, p.Root)
 		}
 	}
-	if len(m.queued)+len(m.others) > 0 {
+	if len(m.queued)+len(m.others)+len(m.catchUps) > 0 {
 		m.signal()
 	}
 	return r

@@ -20,7 +20,6 @@ import (
 	"outrider/node/chat/internal/standing"
 	"outrider/node/chat/search"
 	"outrider/node/chat/users/internal/airtime"
-	"outrider/node/internal/sleep"
 	"outrider/offline/typed"
 )
 
@@ -30,6 +29,7 @@ type Service struct {
 	guard Guard
 
 	inbox   *mailbox
+	used    chan struct{} // signalled when a session releases its lock
 	naps    *history.Naps
 	watched *epochs.Watched
 	formers *standing.Table
@@ -77,6 +77,7 @@ func NewGuarded(cfg chat.Config, guard Guard) *Service {
 	}
 	s := &Service{
 		cfg: cfg, guard: guard, inbox: newMailbox(), naps: history.NewNaps(cfg.Store, cfg.Clock), pins: delivery.NewPins(cfg.Store), jobs: new(delivery.Jobs),
+		used:      make(chan struct{}, 1),
 		sessions:  make(map[identity.UserID]*Session),
 		waiting:   make(map[identity.UserID]map[bundle.ID]bool),
 		archivers: archivers{by: map[identity.UserID]archiver{}},
@@ -113,7 +114,10 @@ func (s *Service) Run(ctx context.Context) error {
 	for _, u := range early {
 		u.resume(ctx)
 	}
-	tick := time.NewTimer(sleep.Aligned(time.Second))
+	for _, u := range early {
+		u.catchUp(ctx)
+	}
+	tick := newUpkeepTimer()
 	defer tick.Stop()
 	changed, policy, archived := s.cfg.Roster.Changed(), s.cfg.Policies.Changed(), s.archiveNews()
 	var endedAt time.Time
@@ -149,20 +153,16 @@ func (s *Service) Run(ctx context.Context) error {
 			for _, u := range s.unlocked() {
 				u.archiveChanged(ctx)
 			}
+		case <-tick.ifAsleep(s.used):
+		case <-tick.ifAsleep(s.formers.Stored()):
 		case <-tick.C:
-			tick.Reset(sleep.Aligned(time.Second))
-			s.formers.Look(ctx)
-			for _, u := range s.unlocked() {
-				u.tick(ctx)
-			}
-			s.paceReceipts(ctx)
-			s.positions.Measure(s.cfg.Clock.Elapsed(), s.cfg.Channel())
-			s.banner.refresh()
-			s.flush(ctx)
+			tick.set(s.upkeep(ctx))
+			continue
 		case <-ctx.Done():
 			s.flush(context.WithoutCancel(ctx))
 			return nil
 		}
+		tick.soon()
 	}
 }
 
@@ -374,6 +374,9 @@ func (s *Service) Banner() chat.Banner { return s.banner.now() }
 func (s *Service) dispatch(ctx context.Context, r round) {
 	for _, u := range r.logins {
 		u.resume(ctx)
+	}
+	for _, u := range r.catchUps {
+		u.catchUp(ctx)
 	}
 	if slices.Contains(r.others, any(chat.ContactsChanged{})) {
 		s.banner.refresh()

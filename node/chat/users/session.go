@@ -55,6 +55,7 @@ type Session struct {
 	pins     *delivery.Pins
 	banner   *banner
 	schedule schedule
+	urgent   urgentWork
 }
 
 // schedule records when a session's periodic work last ran or is next due, by Clock.Elapsed.
@@ -78,6 +79,7 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 		u.index.Close()
 		return nil, errors.Join(err, u.hist.Vault.Close())
 	}
+	u.mu.SignalUnlocks(s.used)
 	u.mu.Start(u.parts.Copies.AfterRollback)
 	return u, nil
 }
@@ -140,12 +142,14 @@ func (s *Session) unlessFull(err error) error {
 func (s *Session) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.parts.Hist.Closed() {
+		s.parts.Stamps.Look()
+	}
 	s.parts.Hist.Shut()
 }
 
-// resume continues the work that the last logout or crash interrupted. It sends queued messages
-// and updates their delivery states. It also makes the mesh agent deliver the bundles that
-// waited at the node.
+// resume prepares a session for opening bundles, and makes the mesh agent deliver those that
+// waited at the node. catchUp follows it.
 func (s *Session) resume(ctx context.Context) {
 	s.ifUnlocked(func() { s.runSteps(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys) }) // so that prekeys precede the messages
 	if s.lock() != nil {
@@ -156,15 +160,16 @@ func (s *Session) resume(ctx context.Context) {
 	s.runSteps(ctx, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
 	s.indexer.continueInBackground()
 	s.parts.FileWaits.Resume()
-	for id := range s.parts.Undelivered.Ids {
-		if s.parts.Hist.Closed() || ctx.Err() != nil {
-			return
-		}
-		s.parts.Progress.ResumeOne(ctx, id)
-	}
-	s.runSteps(ctx, s.parts.Shares.TellEnds, s.parts.Inbox.Free, func(context.Context) { // the policy may have changed meanwhile
-		s.parts.Epochs.Redeliver()
-		s.banner.refresh()
+	s.runSteps(ctx, func(context.Context) { s.parts.Epochs.Redeliver() })
+	s.banner.refresh()
+}
+
+// catchUp continues the work that the last logout or crash interrupted. It sends queued messages
+// and updates their delivery states.
+func (s *Session) catchUp(ctx context.Context) {
+	s.ifUnlocked(func() {
+		s.resumeOutgoing(ctx, true)
+		s.runYielding(ctx, s.parts.Shares.TellEnds, s.parts.Inbox.Free) // the policy may have changed meanwhile
 	})
 }
 
@@ -185,8 +190,7 @@ func (s *Session) tick(ctx context.Context) {
 		return
 	}
 	defer s.mu.Unlock()
-	s.parts.Stamps.Look()
-	s.runSteps(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp)
+	s.runYielding(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp)
 	now := s.Cfg.Clock.Elapsed()
 	if !s.parts.Hist.Closed() && now-s.schedule.minute >= time.Minute {
 		s.schedule.minute = now
@@ -223,7 +227,7 @@ func (s *Session) everyMinute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Recalls.ForgetRecalls(), s.parts.Presence.Forget(), s.parts.Lifetimes.ForgetEnded(ctx), s.parts.Queue.ForgetCopies(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.runSteps(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
+	s.runYielding(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.retryPending, s.parts.Rooms.Ask, s.resumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
 }
 
 // rosterChanged sends the messages that waited for keys, and opens the bundles that waited for
@@ -234,7 +238,7 @@ func (s *Session) rosterChanged(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
-	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Progress.JudgeOutgoing, s.parts.Epochs.ShowAgain, s.parts.Progress.ResumeUnsent, s.meetPeople, s.parts.Inbox.RetryPending)
+	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Progress.JudgeOutgoing, s.parts.Epochs.ShowAgain, s.resumeUnsent, s.meetPeople, s.retryPending)
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateContact})
 }
 
@@ -327,7 +331,7 @@ func (s *Session) archiveChanged(ctx context.Context) {
 		return
 	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateArchive})
-	s.runSteps(ctx, s.parts.Progress.FailUnarchived, s.parts.Inbox.RetryPending, s.parts.Progress.ResumeUnsent, s.parts.Marks.TellOwed)
+	s.runSteps(ctx, s.parts.Progress.FailUnarchived, s.retryPending, s.resumeUnsent, s.parts.Marks.TellOwed)
 }
 
 // policyChanged releases the messages that a new policy allows, and tells the clients to reload.
@@ -341,7 +345,7 @@ func (s *Session) policyChanged(ctx context.Context) {
 	if s.parts.Hist.Closed() {
 		return
 	}
-	s.parts.Progress.ResumeUnsent(ctx)
+	s.resumeUnsent(ctx)
 	if s.parts.Hist.Closed() {
 		return
 	}

@@ -137,7 +137,7 @@ func (n *node) change(do func()) {
 func (w *world) node(name string) *node {
 	n := &node{
 		w: w, name: name, id: identity.NodeID(history.NewKey()), store: newFakeStore(), hidden: make(map[identity.UserID]bool),
-		rules: make(map[identity.UserID]chat.Policy), ruled: make(chan struct{}),
+		rules: make(map[identity.UserID]chat.Policy), ruled: make(chan struct{}), stored: make(chan struct{}, 1),
 		keepers: make(map[identity.Tag]bool), kept: make(map[bundle.ID]*heldBundle),
 		vaults: make(map[identity.UserID]*vaultDisk), blobs: make(map[blob.Root]*fakeBlob), changed: make(chan struct{}),
 		held: make(map[bundle.ID]*heldBundle), purges: make(map[bundle.ID]bundle.PurgeRecord), watched: make(map[identity.Tag]bool),
@@ -179,6 +179,9 @@ type node struct {
 	purges     map[bundle.ID]bundle.PurgeRecord
 	watched    map[identity.Tag]bool
 	neighbours int
+	stored     chan struct{}
+	upkeeps    atomic.Int32 // calls of Contacts, of which each upkeep makes one
+	onExplain  atomic.Pointer[func()]
 	channel    chat.Channel
 
 	packetRadio atomic.Bool
@@ -459,9 +462,13 @@ func (n *node) accept(b bundle.Bundle, age time.Duration, hop bool) (fresh bool)
 		b.Hop = b.Hop.Next(0)
 	}
 	n.seq++
+	select {
+	case n.stored <- struct{}{}:
+	default:
+	}
 	n.held[id] = &heldBundle{seq: n.seq, own: !hop, b: b, at: time.Now(), age: age}
 	if n.watched[b.Header.Tag] {
-		n.tell(chat.Arrived{ID: id, Tag: b.Header.Tag, Kind: b.Header.Kind})
+		n.tell(chat.Arrived{ID: id, Tag: b.Header.Tag, Kind: b.Header.Kind, Precedence: b.Header.Precedence})
 	}
 	return true
 }

@@ -73,7 +73,7 @@ func (s *Service) put(in wire.RadioSettings) (none wire.Radio, _ error) {
 	if err != nil {
 		return none, err
 	}
-	s.radios.Store(new(append(others, r)))
+	s.setRadios(append(others, r))
 	s.saveMet()
 	s.start(r)
 	return s.view(r), nil
@@ -90,9 +90,16 @@ func (s *Service) Remove(name string) error {
 	if err := s.storage.save(listFile, settingsOf(others)); err != nil {
 		return err
 	}
-	s.radios.Store(&others)
+	s.setRadios(others)
 	r.stop()
 	return nil
+}
+
+func (s *Service) setRadios(list []*radio) {
+	s.radios.Store(&list)
+	if s.d.Changed != nil {
+		s.d.Changed()
+	}
 }
 
 func (s *Service) without(name string) []*radio {

@@ -33,6 +33,7 @@ type Deps struct {
 	Serve      func(context.Context, mesh.ChannelConfig) error
 	Open       func(ctx context.Context, device string) (io.ReadWriteCloser, error) // nil opens real devices
 	Interfaces func() []string
+	Changed    func() // called after a radio is added or removed; may be nil
 	Silent     func(link string) bool
 	Now        func() time.Time
 	Log        *slog.Logger

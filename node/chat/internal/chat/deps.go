@@ -132,7 +132,7 @@ type BlobProgress struct {
 // BlobComplete: all leaves of a blob are here, each verified.
 type BlobComplete struct{ Root blob.Root }
 
-// ContactsChanged: a link came up or went down.
+// ContactsChanged: a link came up or went down, or a packet radio was added or removed.
 type ContactsChanged struct{}
 
 func (Arrived) event()         {}
@@ -435,3 +435,6 @@ type Numbered interface{ Epoch() [8]byte }
 // that needs it, in the clear, so that files are kept for locked users too. The node
 // reads it before chat runs.
 const BucketPin = "chat-pin"
+
+// Never is the deadline, by Clock.Elapsed, of a component that has no timed work.
+const Never = time.Duration(1 << 62)

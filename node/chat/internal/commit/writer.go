@@ -48,6 +48,8 @@ type Writer struct {
 	lazy     bool          // inside Lazily
 	rowKeys  bool          // inside RowKeys
 
+	unlocks chan<- struct{} // see SignalUnlocks
+
 	frozen    bool // see frozen.go
 	startOver func() error
 }
@@ -82,6 +84,9 @@ func (w *Writer) Start(startOver func() error) {
 	}
 }
 
+// SignalUnlocks makes the end of each section send to c, if c has room. Call it before Start.
+func (w *Writer) SignalUnlocks(c chan<- struct{}) { w.unlocks = c }
+
 // Lock begins a section.
 func (w *Writer) Lock() {
 	w.mu.Lock()
@@ -113,6 +118,10 @@ func (w *Writer) Finish(err *error) {
 }
 
 func (w *Writer) unlock() error {
+	select {
+	case w.unlocks <- struct{}{}:
+	default:
+	}
 	if w.store == nil {
 		w.mu.Unlock()
 		return nil

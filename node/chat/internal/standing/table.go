@@ -96,7 +96,26 @@ func (t *Table) Load(ctx context.Context) error {
 	return nil
 }
 
-// Look follows the roster. It is called every second and after a change: what has arrived
+// Stored returns a channel that is signalled when the agent stores a bundle, or nil if it has none.
+func (t *Table) Stored() <-chan struct{} {
+	if agent, ok := t.cfg.Agent.(interface{ Stored() <-chan struct{} }); ok {
+		return agent.Stored()
+	}
+	return nil
+}
+
+// Deadline returns when Look is next due without a signal from Stored, by Clock.Elapsed.
+func (t *Table) Deadline() time.Duration {
+	if _, ok := t.cfg.Agent.(Arrivals); !ok {
+		return chat.Never
+	}
+	if t.Stored() == nil {
+		return 0
+	}
+	return t.scanned + time.Minute
+}
+
+// Look follows the roster. Call it after a change, and within a second of an arrival: what has arrived
 // since the call before the one that finds a key ended counts as having come too late.
 func (t *Table) Look(ctx context.Context) {
 	agent, ok := t.cfg.Agent.(Arrivals)

@@ -47,8 +47,8 @@ func (p *Positions) Sent(now time.Duration, t Track) {
 	p.tracks[t] = now
 }
 
-// Measure follows the channel. Call it about once a second.
-func (p *Positions) Measure(now time.Duration, c chat.Channel) {
+// Measure follows the channel. It returns when to call it again.
+func (p *Positions) Measure(now time.Duration, c chat.Channel) (next time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if span := now - p.since; span >= window {
@@ -57,6 +57,10 @@ func (p *Positions) Measure(now time.Duration, c chat.Channel) {
 		memory := max(trackMemory, 2*p.interval(c))
 		maps.DeleteFunc(p.tracks, func(_ Track, at time.Duration) bool { return now-at > memory })
 	}
+	if !c.Thin() {
+		return chat.Never
+	}
+	return p.since + window
 }
 
 // Interval is the least time between two positions of a track.
