@@ -71,6 +71,10 @@ func (m Manager) run(ctx context.Context, args ...string) (string, error) {
 	return string(out), err
 }
 
+func (m Manager) devices(ctx context.Context) (string, error) {
+	return m.run(ctx, "--terse", "--fields", "DEVICE,TYPE,STATE,CON-UUID", "device", "status")
+}
+
 // Status returns the saved hotspot, and whether it is on.
 func (m Manager) Status(ctx context.Context) (Hotspot, error) {
 	h, _, _, err := m.look(ctx)
@@ -79,7 +83,7 @@ func (m Manager) Status(ctx context.Context) (Hotspot, error) {
 
 // look also lists the Wi-Fi interfaces, and those that carry no other connection, such as the mesh's.
 func (m Manager) look(ctx context.Context) (h Hotspot, all, free []string, err error) {
-	devices, err := m.run(ctx, "--terse", "--fields", "DEVICE,TYPE,STATE,CON-UUID", "device", "status")
+	devices, err := m.devices(ctx)
 	if err != nil {
 		return h, nil, nil, err
 	}
@@ -149,8 +153,7 @@ func (m Manager) start(ctx context.Context, h Hotspot) error {
 	if _, err := m.run(ctx, "radio", "wifi", "on"); err != nil {
 		return err
 	}
-	_, err := m.run(ctx, "connection", "up", "uuid", profileUUID)
-	return err
+	return m.activate(ctx, h.Interface, activationWindow)
 }
 
 // Off stops the hotspot, also for later boots. It keeps name and password, which may be printed on cards.

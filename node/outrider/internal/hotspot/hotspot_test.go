@@ -1,7 +1,10 @@
 package hotspot
 
 import (
+	"errors"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"outrider/mesh/here"
@@ -17,6 +20,18 @@ func FuzzProfile(f *testing.F) {
 			t.Errorf("wrote %+v, read %+v", h, got)
 		}
 	})
+}
+
+func TestAnInterfaceThatStaysUnavailableIsReported(t *testing.T) {
+	m := Manager{Command: filepath.Join(t.TempDir(), "nmcli")}
+	if err := os.WriteFile(m.Command, []byte("#!/bin/sh\necho wlan0:wifi:unavailable:\necho wlan1:wifi:disconnected:\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for iface, want := range map[string]error{"wlan0": errUnavailable, "wlan1": nil} {
+		if got := m.activate(t.Context(), iface, 0); !errors.Is(got, want) {
+			t.Errorf("activating %s: %v, want %v", iface, got, want)
+		}
+	}
 }
 
 func TestQRTextEscapes(t *testing.T) {
