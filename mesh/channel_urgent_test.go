@@ -18,7 +18,7 @@ func TestAPacketRadioIsToldWhichFramesAreUrgent(t *testing.T) {
 		e.chain = true
 		author, relay, reader := e.start(1), e.start(2), e.start(3)
 		e.crosses(author, reader, 1, size)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // virtual time, in which late repeats and acknowledgements must not count as urgent either
 		e.locked(func() {
 			if got := author.urgentBytes + relay.urgentBytes; got > 0 {
 				t.Errorf("%d urgent bytes for a routine message, want 0", got)
