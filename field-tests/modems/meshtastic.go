@@ -70,6 +70,8 @@ type meshtastic struct {
 	named  map[uint32]bool    // senders whose name it has heard
 	recent map[uint32]int     // packets by sender, for the rate limit
 	texts  []string
+
+	exposure Exposure
 }
 
 // Meshtastic adds a Meshtastic device.
@@ -90,6 +92,7 @@ func (a *Air) Meshtastic(c MeshtasticConfig) *Device {
 	a.do(func() {
 		m.every(time.Minute, func() { m.toHost(m.own(0, pb{1: 67, 2: m.metrics()})) })
 		m.every(time.Hour, m.announce)
+		m.every(time.Hour, m.reportToMap)
 		m.every(5*time.Minute, func() { clear(m.recent) })
 		if c.Telemetry > 0 {
 			m.every(c.Telemetry, func() { m.transmit(m.own(0, pb{1: 67, 2: m.metrics()}), air.Packet{}) })
@@ -212,7 +215,7 @@ func (m *meshtastic) fromHost(p pb) {
 		}
 		m.nextText = m.now() + 2*time.Second
 	}
-	data[9] = 0
+	data[9] = m.int("lora.config_ok_to_mqtt")
 	p[1] = m.Number()
 	p[4] = string(data.encode())
 	p[15] = p[9]

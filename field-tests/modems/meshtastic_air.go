@@ -10,7 +10,7 @@ import (
 // own returns a broadcast of the device's.
 func (m *meshtastic) own(channel int, data pb) pb {
 	m.ownPacket++
-	data[9] = 0
+	data[9] = m.int("lora.config_ok_to_mqtt")
 	return decode(pb{1: m.Number(), 2: broadcast, 3: channel, 4: data, 6: m.ownPacket, 9: 3, 15: 3}.encode())
 }
 
@@ -30,6 +30,9 @@ func (m *meshtastic) transmit(p pb, out air.Packet) int {
 		return noChannel
 	case out.Size > maxSize:
 		return tooLarge
+	}
+	m.copyToNetwork(p)
+	switch {
 	case m.stored["lora"].int(7) == 0 || m.stored["lora"].int(9) == 0:
 		return transmitOff
 	case m.stored["lora"].int(7) == 3 && !m.on("lora.override_duty_cycle") && m.radio.Used() > air.Budget(10):
@@ -67,12 +70,17 @@ func (m *meshtastic) enqueue(out air.Packet) (accepted bool) {
 	return accepted
 }
 
-// hear does managed flooding: a device repeats a packet, the sooner the weaker it came in,
-// unless it hears another do so first.
 func (m *meshtastic) hear(f air.Frame, dB int) {
-	p := decode(f.Data)
 	sender, ok := m.air.firmwareAt(f.From).(*meshtastic)
-	if !ok || sender.megahertz() != m.megahertz() || sender.modulation != m.modulation || m.now() < m.booted {
+	if ok && sender.megahertz() == m.megahertz() && sender.modulation == m.modulation {
+		m.receive(decode(f.Data), f.Size, dB)
+	}
+}
+
+// receive does managed flooding: a device repeats a packet, the sooner the weaker it came in,
+// unless it hears another do so first.
+func (m *meshtastic) receive(p pb, size, dB int) {
+	if m.now() < m.booted || p.int(viaMQTT) != 0 && m.on("lora.ignore_mqtt") {
 		return
 	}
 	key := packetKey(p)
@@ -84,17 +92,18 @@ func (m *meshtastic) hear(f air.Frame, dB int) {
 	delete(p, 11) // the priority is not transmitted
 	channel := m.decrypt(p)
 	m.recent[p.fixed(1)]++
-	if m.discards(p, f.Size, channel >= 0) {
+	if m.discards(p, size, channel >= 0) {
 		return
 	}
 	if hops := p.int(9); hops > 0 && p.fixed(2) != m.Number() && m.relays(channel >= 0) {
 		repeat := decode(p.encode())
 		repeat[9] = hops - 1
-		m.transmit(repeat, air.Packet{Size: f.Size, Defer: 16, Window: 8 << (min(max(dB+20, 0), 30) / 6)})
+		m.transmit(repeat, air.Packet{Size: size, Defer: 16, Window: 8 << (min(max(dB+20, 0), 30) / 6)})
 	}
 	if channel < 0 {
 		return
 	}
+	m.uplink(p, channel)
 	switch data := p.sub(4); data.int(1) {
 	case 1:
 		m.texts = append(m.texts, field[string](data, 2))

@@ -26,7 +26,7 @@ var sections = []struct {
 	{"position", false, 2, fields{"gps_mode": 13}},
 	{"power", false, 3, fields{"is_power_saving": 1}},
 	{"network", false, 4, fields{"wifi_enabled": 1, "wifi_psk": 4, "eth_enabled": 6, "rsyslog_server": 9, "enabled_protocols": 10}},
-	{"lora", false, 6, fields{"modem_preset": 2, "frequency_offset": 6, "region": 7, "tx_enabled": 9, "tx_power": 10, "channel_num": 11, "override_duty_cycle": 12, "override_frequency": 14, "ignore_incoming": 103, "config_ok_to_mqtt": 105}},
+	{"lora", false, 6, fields{"modem_preset": 2, "frequency_offset": 6, "region": 7, "tx_enabled": 9, "tx_power": 10, "channel_num": 11, "override_duty_cycle": 12, "override_frequency": 14, "ignore_incoming": 103, "ignore_mqtt": 104, "config_ok_to_mqtt": 105}},
 	{"bluetooth", false, 7, fields{"enabled": 1, "mode": 2, "fixed_pin": 3}},
 	{"security", false, 8, fields{"private_key": 2, "admin_key": 3, "is_managed": 4, "admin_channel_enabled": 8, "packet_signature_policy": 9}},
 	{"mqtt", true, 1, fields{"enabled": 1, "password": 4, "map_reporting_enabled": 10}},
@@ -44,7 +44,7 @@ var sections = []struct {
 	{"mesh_beacon", true, 17, fields{"flags": 1}},
 }
 
-var channelFields = map[string][]protowire.Number{"role": {3}, "psk": {2, 2}, "name": {2, 3}, "module_settings": {2, 7}, "position_precision": {2, 7, 1}}
+var channelFields = map[string][]protowire.Number{"role": {3}, "psk": {2, 2}, "name": {2, 3}, "uplink_enabled": {2, 5}, "downlink_enabled": {2, 6}, "module_settings": {2, 7}, "position_precision": {2, 7, 1}}
 
 // locate returns a setting's section, and its field numbers from there.
 func locate(name string) (section string, path []protowire.Number) {
