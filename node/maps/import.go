@@ -51,7 +51,7 @@ func Check(name string, file io.ReaderAt, size int64) (err error) {
 	switch importedAs(name) {
 	case Ext:
 		if _, err = checkBeginning(name, io.NewSectionReader(file, 0, size)); err == nil {
-			err = sqlite.CheckHeader(file, size)
+			err = withLogHint(sqlite.CheckHeader(file, size), file)
 		}
 		if onDisk, ok := file.(*os.File); ok && hasOpenLog(onDisk.Name()) {
 			err = errOpenLog
@@ -83,6 +83,15 @@ func hasOpenLog(path string) bool {
 		_, _ = log.Read(first[:]) // an empty file leaves the zero
 		return first[0] != 0
 	})
+}
+
+// withLogHint adds a likely cause to the refusal of a database in write-ahead log mode: a copy
+// without its log can lack any table, row or page.
+func withLogHint(err error, file io.ReaderAt) error {
+	if reason, ok := errors.AsType[unusableError](importError(err)); ok && sqlite.UsesLog(file) {
+		return reason + "; if it was copied while open, a part stayed in its -wal file: close the original, and copy it again"
+	}
+	return err
 }
 
 // checkArrival is checkStart for a file of any supported format.
@@ -134,10 +143,10 @@ func importTiles(out io.WriterAt, file io.ReaderAt, size int64, mayWarp int) err
 		}
 		return importMBTiles(db, w)
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = w.finish()
 	}
-	return w.finish()
+	return withLogHint(err, file)
 }
 
 // convert converts a received file to its stored format, and writes it under the name converted.

@@ -136,6 +136,41 @@ func TestADatabaseIsRefusedWhileItsLogIsOpen(t *testing.T) {
 	}
 }
 
+// copyWhileOpen returns the main file of a database whose last changes are only in its log.
+func copyWhileOpen(t *testing.T, saved, logged string) []byte {
+	t.Helper()
+	conn, path := openDatabase(t, saved+"PRAGMA journal_mode = WAL;"+logged)
+	data, err := os.ReadFile(path)
+	is(t, "copy", errors.Join(err, conn.Close()), nil)
+	return data
+}
+
+func TestACopyWithoutItsLogIsRefusedWithTheCause(t *testing.T) {
+	whole := database(t, "PRAGMA journal_mode = WAL;"+flatTables+fromSouth)
+	for name, data := range map[string][]byte{
+		"no tables":         copyWhileOpen(t, "", flatTables+fromSouth),
+		"no tiles":          copyWhileOpen(t, flatTables+munich, fromSouth),
+		"no contents":       copyWhileOpen(t, packageTables, tilesTable),
+		"no tile table":     copyWhileOpen(t, webPackage, packageView+"SELECT 10, 544, 355, x'89504e47'"),
+		"half a checkpoint": whole[:len(whole)-4096],
+	} {
+		if _, err := add(folder(t), "x.mbtiles", "", data); !errors.Is(err, ErrNotMap) || !strings.Contains(err.Error(), "-wal file") {
+			t.Errorf("%s: %v, want a refusal that names the -wal file", name, err)
+		}
+	}
+	if _, err := add(folder(t), "x.mbtiles", "", database(t, flatTables)); err == nil || strings.Contains(err.Error(), "-wal") {
+		t.Errorf("an empty map in another mode: %v, want a refusal that names no log", err)
+	}
+}
+
+// This is why such a copy cannot be refused.
+func TestACopyWithoutItsLastTilesEqualsAClosedFile(t *testing.T) {
+	const saved = flatTables + munich + fromSouth
+	if !bytes.Equal(copyWhileOpen(t, saved, fromNorth), database(t, saved+"PRAGMA journal_mode = WAL;")) {
+		t.Error("the copy differs from a closed file, want the same bytes")
+	}
+}
+
 // GDAL keeps the matrix's corner for an overview of any factor, and rounds its number of tiles down.
 func TestALandmarkKeepsItsPlaceInEveryOverview(t *testing.T) {
 	const pixel, side = 1e-4, 16 * 256 * 1e-4 // degrees

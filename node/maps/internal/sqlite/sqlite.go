@@ -51,6 +51,14 @@ func CheckHeader(file io.ReaderAt, size int64) error {
 	return nil
 }
 
+// UsesLog reports whether a database is in write-ahead log mode. The mode outlasts the writer, so
+// it does not show whether a log exists.
+func UsesLog(file io.ReaderAt) bool {
+	var writeVersion [1]byte
+	_, _ = file.ReadAt(writeVersion[:], 18) // a short file leaves the zero
+	return writeVersion[0] == 2
+}
+
 // A DB is an open database. It is not safe for concurrent use.
 type DB struct {
 	conn *sqlite3.Conn
