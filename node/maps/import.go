@@ -59,7 +59,7 @@ func Check(name string, file io.ReaderAt, size int64) (err error) {
 		return importError(err)
 	case "":
 		if IsTiles(name) {
-			_, err = Read(file, size)
+			err = checkPMTiles(file, size)
 		}
 	}
 	return err

@@ -307,7 +307,7 @@ func (f *Folder) finish(file *os.File, size int64, from, name, by string) (Map, 
 			return Map{}, importError(err)
 		}
 		from, name = converted, storedName(name)
-	} else if _, err := Read(file, size); err != nil {
+	} else if err := checkPMTiles(file, size); err != nil {
 		return Map{}, err
 	}
 	if err := f.publish(from, name, by); err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"iter"
 	"math"
 
 	"outrider/mesh/memory"
@@ -96,9 +97,9 @@ func findTile(file *io.SectionReader, head []byte, id uint64) (io.Reader, error)
 // directory if run is 0.
 type entry struct{ id, run, length, offset uint64 }
 
-// lookUp finds the entry that covers a tile. A directory is a count and four columns of varints:
+// entriesOf returns a single-use iterator. A directory is a count and four columns of varints:
 // the differences of ids, runs, lengths, and offsets plus one, where 0 means "after the previous".
-func lookUp(directory []byte, id uint64) (entry, error) {
+func entriesOf(directory []byte) (iter.Seq[entry], error) {
 	next := func(column *[]byte) uint64 {
 		v, n := binary.Uvarint(*column)
 		if n <= 0 {
@@ -113,16 +114,33 @@ func lookUp(directory []byte, id uint64) (entry, error) {
 		columns[i] = directory
 		for range count {
 			if next(&directory) == math.MaxUint64 {
-				return entry{}, errDirectory
+				return nil, errDirectory
 			}
 		}
 	}
-	var last entry
-	for range count {
-		e := entry{last.id + next(&columns[0]), next(&columns[1]), next(&columns[2]), last.offset + last.length}
-		if offset := next(&columns[3]); offset > 0 {
-			e.offset = offset - 1
+	return func(yield func(entry) bool) {
+		var last entry
+		for range count {
+			e := entry{last.id + next(&columns[0]), next(&columns[1]), next(&columns[2]), last.offset + last.length}
+			if offset := next(&columns[3]); offset > 0 {
+				e.offset = offset - 1
+			}
+			if !yield(e) {
+				return
+			}
+			last = e
 		}
+	}, nil
+}
+
+// lookUp finds the entry that covers a tile.
+func lookUp(directory []byte, id uint64) (entry, error) {
+	entries, err := entriesOf(directory)
+	if err != nil {
+		return entry{}, err
+	}
+	var last entry
+	for e := range entries {
 		if e.id > id {
 			break
 		}
@@ -134,9 +152,12 @@ func lookUp(directory []byte, id uint64) (entry, error) {
 	return last, nil
 }
 
+// firstID returns the id of a level's first tile.
+func firstID(z int) uint64 { return (uint64(1)<<(2*z) - 1) / 3 }
+
 // tileID numbers the tiles of all levels, each level along a Hilbert curve.
 func tileID(z, x, y int) uint64 {
-	id := (uint64(1)<<(2*z) - 1) / 3
+	id := firstID(z)
 	for bit := z - 1; bit >= 0; bit-- {
 		east, south := x>>bit&1, y>>bit&1
 		id += uint64(3*east^south) << (2 * bit)

@@ -66,6 +66,7 @@ func (l *label) UnmarshalJSON(b []byte) error {
 
 func (r jsonReader) members(depth int) {
 	var kind label
+	var box []float64
 	var p struct {
 		Name, Title, Label, Callsign, Description, Remarks, Stroke label
 		Marker                                                     label `json:"marker-color"`
@@ -90,11 +91,15 @@ func (r jsonReader) members(depth int) {
 			if key == "properties" {
 				_ = json.Unmarshal(raw, &p) // some writers put an empty list here
 			}
+			if key == "bbox" && depth == 0 {
+				box = jsonBounds(raw)
+			}
 			if key == "crs" && !nearWGS84(raw) {
 				r.fail(errDatum)
 			}
 		}
 	}
+	r.checkDeclared(first, box)
 	switch {
 	case kind == "Feature":
 		hidden := p.Hidden || slices.Contains([]string{"0", `"0"`, "false"}, string(p.Visibility))

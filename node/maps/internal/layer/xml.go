@@ -54,6 +54,7 @@ func readXML(d *drawing, data []byte) {
 	decoder := xml.NewDecoder(bytes.NewReader(data))
 	decoder.Entity = xml.HTMLEntity
 	decoder.CharsetReader = func(_ string, utf8 io.Reader) (io.Reader, error) { return utf8, nil }
+	var box []float64
 	for d.err == nil {
 		token, err := decoder.Token()
 		if err == io.EOF {
@@ -64,6 +65,9 @@ func readXML(d *drawing, data []byte) {
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
+			if t.Name.Local == "bounds" && len(r.open) <= 3 { // the file's own, not that of an extension
+				box = gpxBounds(t)
+			}
 			r.enter(t)
 		case xml.CharData:
 			r.text = append(r.text, t...)
@@ -71,6 +75,7 @@ func readXML(d *drawing, data []byte) {
 			r.leave()
 		}
 	}
+	d.checkDeclared(first, box)
 	for i := first; i < len(d.shapes); i++ {
 		s := &d.shapes[i]
 		shared := r.styles[s.style]
