@@ -100,6 +100,12 @@ func (n *member) peerName(id identity.NodeID) string {
 	return cmp.Or(n.fleet.GivenName(id), n.people.NodeName(id))
 }
 
+// peerOfUser returns the other node on which the named user most likely is.
+func (n *member) peerOfUser(name string) (identity.NodeID, bool) {
+	id, ok := n.people.LikelyNode(name, n.home.Hosts)
+	return id, ok && id != n.home.ID()
+}
+
 // tagKeys are this network's, the newest first, and then those that it shares with others.
 func (n *member) tagKeys() [][32]byte {
 	return slices.Concat(trust.TagKeys(n.home.Network().Live(n.clock.Now(), n.root.Preset().MaxDelay())), n.border.TagKeys())

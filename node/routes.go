@@ -116,7 +116,7 @@ func (n *member) routes() httpd.Table {
 		nodes.Routes(n.fleet),
 		n.obligations().Routes(),
 		packetradio.Routes(n.radios),
-		reach.Routes(n.reach.Ping),
+		reach.RoutesWithUsers(n.reach.Ping, n.peerOfUser),
 		rules.PetitionRoutes(n.policies()),
 		rules.Routes(n.policies()),
 		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now, n.log), n.admin, n.guard.Confirm),
