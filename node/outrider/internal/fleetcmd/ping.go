@@ -1,9 +1,12 @@
 package fleetcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -43,16 +46,25 @@ func ping(ctx context.Context, a *cli.App, word string, timeout time.Duration) e
 	if err != nil {
 		return err
 	}
-	id, err := findNode(ctx, c, word)
-	if err != nil {
-		return err
+	id, unknown := findNode(ctx, c, word)
+	if f, ok := errors.AsType[*cli.Failure](unknown); unknown != nil && (!ok || f.Exit != cli.ExitMissing) {
+		return unknown
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var p wire.Ping
-	raw, err := c.Call(ctx, http.MethodPost, "/v1/peers/"+id+"/ping", nil, &p)
-	label := strings.TrimSpace(p.Name + " " + cli.ShortID(id))
+	raw, err := c.Call(ctx, http.MethodPost, "/v1/peers/"+cmp.Or(id, url.PathEscape(word))+"/ping", nil, &p)
+	id = cmp.Or(id, p.Node)
+	if unknown != nil && err == nil && !a.JSON {
+		_, _ = fmt.Fprintf(a.Err, "note: no peer is called %s; this is the node that the user joined with, or else that of the admin who added the user\n", cli.Clean(word))
+	}
+	label := cmp.Or(cli.ShortID(id), word)
+	if p.Name != label {
+		label = strings.TrimSpace(p.Name + " " + label)
+	}
 	switch {
+	case unknown != nil && err != nil && ctx.Err() == nil: // it names no user either
+		return unknown
 	case err != nil && !errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return err
 	case p.Blocked:
