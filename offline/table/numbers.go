@@ -17,7 +17,7 @@ func round15(v float64) float64 {
 	return rounded
 }
 
-// A numberFormat is the part of a format code that applies to positive numbers.
+// A numberFormat is the first section of a format code.
 type numberFormat struct {
 	whole, fraction []placeholder // before and after the decimal point
 	suffix          string
@@ -113,8 +113,14 @@ func (f numberFormat) show(v float64) string {
 
 // showNumber returns a number as a cell with that format code shows it.
 func showNumber(v float64, code string) string {
-	if f, ok := parseFormat(code); ok && v >= 0 {
-		return f.show(v)
+	sign := ""
+	if _, negative, has := strings.Cut(code, ";"); v < 0 && has {
+		code = negative // which brings its own sign
+	} else if v < 0 {
+		sign = "-"
+	}
+	if f, ok := parseFormat(code); ok {
+		return sign + f.show(math.Abs(v))
 	}
 	return strconv.FormatFloat(round15(v), 'f', -1, 64)
 }
