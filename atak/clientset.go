@@ -10,6 +10,8 @@ import (
 // A clientSet holds a session's event streams. It also counts the holders that keep the session
 // open: streams, HTTP requests and feeds. Its lock is taken before a client's.
 type clientSet struct {
+	timed chan struct{} // signalled when userSession.needsTick may have become true
+
 	mu      sync.Mutex
 	members map[*client]bool
 	holders int
@@ -34,7 +36,16 @@ func (cs *clientSet) release() {
 	cs.holders--
 	if cs.holders == 0 {
 		cs.idle = time.Now()
+		cs.wakeSession()
 	}
+}
+
+func (cs *clientSet) wakeSession() { signal(cs.timed) }
+
+func (cs *clientSet) isHeld() bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.holders > 0
 }
 
 // add adds a client, and returns false if the user has too many. At the limit, a client that has

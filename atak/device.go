@@ -132,7 +132,14 @@ func (c *client) hush() {
 	defer c.mu.Unlock()
 	if c.uid == "" && c.hushed.IsZero() {
 		c.hushed = time.Now()
+		c.clients.wakeSession()
 	}
+}
+
+func (c *client) isHushed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.hushed.IsZero()
 }
 
 // show queues a map update. A hushed client gets the whole map afterwards instead.

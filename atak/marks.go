@@ -46,6 +46,7 @@ func (mt *markTracker) show(m Message, to ...*client) {
 	}
 	recalled := old.gone || m.Recalled || m.Gone && m.Text == "" // an edit that removes a report's place can be undone
 	mt.shown.change(m.ID, func(mark, bool) (mark, bool) { return mark{m.Expires, recalled, sha256.Sum256([]byte(m.Text))}, true })
+	mt.clients.wakeSession()
 	e := unmarkEvent(mt.voice, m.ID)
 	if !m.Gone {
 		e = markEvent(mt.voice, m)
@@ -81,6 +82,10 @@ func (mt *markTracker) updateReport(m Message) {
 	}
 	m.Gone = m.Symbol == nil
 	mt.show(m, mt.clients.all()...)
+}
+
+func (mt *markTracker) anyShown() bool {
+	return mt.shown.contains(func(o mark) bool { return !o.gone })
 }
 
 // removeExpired removes expired marks from the maps.

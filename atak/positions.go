@@ -115,6 +115,12 @@ func (ps *positionSender) radioInterval() time.Duration {
 	return 0
 }
 
+func (ps *positionSender) anyUnsent() bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return slices.ContainsFunc(ps.own, func(o ownPosition) bool { return o.dirty })
+}
+
 // sendDue sends the newest position of each device whose previous one is at least interval old.
 // Positions that were superseded meanwhile are never sent.
 func (ps *positionSender) sendDue(ctx context.Context, interval time.Duration) {

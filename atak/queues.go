@@ -118,3 +118,9 @@ func (m *recentByID[T]) get(id MessageID) (T, bool) {
 	v, ok := m.by[id]
 	return v, ok
 }
+
+func (m *recentByID[T]) contains(match func(T) bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.order, func(id MessageID) bool { return match(m.by[id]) })
+}

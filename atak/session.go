@@ -61,9 +61,9 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 	self := u.Self()
 	groups := newGroupIndex(u, made)
 	over := make(chan struct{})
-	clients := &clientSet{holders: 1, members: make(map[*client]bool)}
+	clients := &clientSet{holders: 1, members: make(map[*client]bool), timed: make(chan struct{}, 1)}
 	host := &mapHost{user: u, self: self, groupIndex: groups, registry: reg, clients: clients, gates: &env.gates, losses: &env.losses}
-	maps := board.Config{Voice: env.voice(), Desk: host, Interval: env.cfg.Interval, Losses: &env.losses, Log: env.log}
+	maps := board.Config{Voice: env.voice(), Desk: host, Interval: env.cfg.Interval, Losses: &env.losses, Log: env.log, Wake: clients.wakeSession}
 	people, objects := board.NewPeople(maps), board.NewObjects(maps)
 	dir := &directory{cfg: &env.cfg, user: u, self: self, groupIndex: groups, registry: reg, people: people, tracks: make(map[PersonID]Position)}
 	objects.AsPerson = dir.showRemote
@@ -94,11 +94,15 @@ func (us *userSession) run(ctx context.Context) {
 	defer worker.Wait()
 	defer stop()
 	defer us.clients.end()
-	tick, hour := time.NewTimer(us.env.cfg.aligned(time.Second)), time.NewTicker(time.Hour)
-	defer tick.Stop()
+	var tick <-chan time.Time
+	hour := time.NewTicker(time.Hour)
 	defer hour.Stop()
 	for {
+		if tick == nil && us.needsTick() {
+			tick = time.After(us.env.cfg.aligned(time.Second))
+		}
 		select {
+		case <-us.clients.timed:
 		case <-us.inbox.ready:
 			for _, m := range us.inbox.take() {
 				us.update(ctx, m)
@@ -119,8 +123,8 @@ func (us *userSession) run(ctx context.Context) {
 			}
 		case <-us.positions.ready:
 			us.positions.sendDue(ctx, us.positions.interval())
-		case <-tick.C:
-			tick.Reset(us.env.cfg.aligned(time.Second))
+		case <-tick:
+			tick = nil
 			if us.outgoing.isEmpty() && us.clients.endIfIdle() {
 				us.positions.sendDue(ctx, 0) // send each device's last position
 				return
@@ -141,6 +145,13 @@ func (us *userSession) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// needsTick reports whether anything waits for a time. There is no fixed deadline, because the node's
+// clock may be set and the radio's position interval changes.
+func (us *userSession) needsTick() bool {
+	return !us.clients.isHeld() || us.positions.anyUnsent() || us.board.Busy() || us.people.Busy() || us.marks.anyShown() ||
+		slices.ContainsFunc(us.clients.all(), (*client).isHushed)
 }
 
 // update handles the node's notification about a message.

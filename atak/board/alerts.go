@@ -78,6 +78,10 @@ func (o *Objects) noteAlert(it Item) (known bool) {
 		return false
 	}
 	known = a != nil && a.Version == it.Version && a.In == it.In
+	if len(o.alerts) == 0 {
+		o.repeated = time.Now()
+		o.wake()
+	}
 	if !known {
 		a = new(alert)
 		o.alerts[it.Key] = a

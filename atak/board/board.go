@@ -76,6 +76,14 @@ type Config struct {
 	Interval time.Duration // minimum time between two versions of a moving object
 	Losses   *stream.Losses
 	Log      *slog.Logger
+	// Wake is called when Objects.Busy or People.Busy may have become true. It must not block, and may be nil.
+	Wake func()
+}
+
+func (c Config) wake() {
+	if c.Wake != nil {
+		c.Wake()
+	}
 }
 
 // Event returns an event with the current time and no location, which goes stale after lifetime.

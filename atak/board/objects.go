@@ -333,6 +333,7 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 		body = nil
 	case isMoving && age < o.Interval && len(o.waiting) < maxWaiting:
 		o.waiting[objectKey{e.UID, to}] = pendingEvent{e, from, old.Changed.Add(o.Interval)}
+		o.wake()
 		body = nil
 	}
 	if body != nil {
@@ -347,7 +348,14 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 
 func (it Item) isIn(c ConversationID) bool { return it.In == c || c == "" && it.Everybody }
 
-// Tick repeats alerts and sends delayed events that are due. Call it periodically.
+// Busy reports whether there are active alerts or delayed events.
+func (o *Objects) Busy() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.alerts)+len(o.waiting) > 0
+}
+
+// Tick repeats alerts and sends delayed events that are due. Call it periodically while Busy.
 func (o *Objects) Tick(ctx context.Context) {
 	o.repeatAlerts()
 	o.mu.Lock()

@@ -118,6 +118,7 @@ func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time
 	}
 	remaining := min(at.Time.Sub(now), 0) + cmp.Or(at.Span, DefaultSpan)
 	list[n] = &track{at, now.Add(max(remaining, 0) + goneTime), p, old.shared}
+	ps.wake()
 	if namer, ok := ps.Desk.(trackNamer); ok && at.UID != "" {
 		namer.NameTrack(id, trackUID(id, n), at.UID)
 	}
@@ -279,6 +280,18 @@ func (ps *People) Introduce(ctx context.Context, c Screen) {
 		}
 		ps.mu.Unlock()
 	}
+}
+
+// Busy reports whether there is a track that Forget will have to remove.
+func (ps *People) Busy() bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, list := range ps.tracks {
+		if *list != [maxTracks]*track{} {
+			return true
+		}
+	}
+	return false
 }
 
 // Forget removes tracks that have been stale for goneTime. Their owners remain contacts.
