@@ -38,9 +38,10 @@ type alerts struct {
 	obligations obligations.Service
 	run         string // begins every id
 
-	mu    sync.Mutex
-	count uint32
-	users map[identity.UserID]*inbox // of those who have asked
+	mu      sync.Mutex
+	count   uint32
+	users   map[identity.UserID]*inbox // of those who have asked
+	changed chan struct{}              // closed and replaced by announce
 }
 
 type inbox struct {
@@ -53,7 +54,45 @@ type inbox struct {
 }
 
 func newAlerts(now func() time.Time, ringing func(identity.UserID) []string, open obligations.Service) *alerts {
-	return &alerts{started: time.Now(), now: now, ringing: ringing, obligations: open, run: rand.Text()[:4], users: map[identity.UserID]*inbox{}}
+	return &alerts{started: time.Now(), now: now, ringing: ringing, obligations: open, run: rand.Text()[:4], users: map[identity.UserID]*inbox{}, changed: make(chan struct{})}
+}
+
+// nextChange returns a channel that is closed when somebody's alerts may have changed.
+func (a *alerts) nextChange() <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.changed
+}
+
+// announce wakes the subscriptions. The caller holds mu.
+func (a *alerts) announce() {
+	close(a.changed)
+	a.changed = make(chan struct{})
+}
+
+func (a *alerts) wake() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.announce()
+}
+
+// stableFor returns how long the last result of [alerts.of] holds unless a change is announced.
+// It is 0 while a confirmation is not yet due, because the node's clock may be set meanwhile.
+func (a *alerts) stableFor(user identity.UserID) time.Duration {
+	in := a.inboxOf(user)
+	in.reading.Lock()
+	defer in.reading.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for cause := range in.due {
+		if _, raised := in.standing[cause]; !raised {
+			return 0
+		}
+	}
+	if in.partial {
+		return 0
+	}
+	return max(0, rereadAfter-time.Since(in.read))
 }
 
 func (a *alerts) update(user identity.UserID, u chat.Update) {
@@ -68,6 +107,7 @@ func (a *alerts) update(user identity.UserID, u chat.Update) {
 	case m != nil && m.Precedence < bundle.Immediate:
 		if m.Ask {
 			in.read = time.Time{} // an order counts even in a muted chat
+			a.announce()
 		}
 		if m.Out || m.Muted || m.Location != nil && m.Location.Live {
 			return
@@ -77,6 +117,7 @@ func (a *alerts) update(user identity.UserID, u chat.Update) {
 		}
 	}
 	in.read = time.Time{}
+	a.announce()
 }
 
 func (a *alerts) inboxOf(user identity.UserID) *inbox {

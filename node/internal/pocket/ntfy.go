@@ -21,7 +21,7 @@ import (
 const (
 	maxTopics       = 8 // the app joins all its topics of one server in one request
 	streamsPerTopic = 2
-	lookEvery       = time.Second
+	lookEvery       = time.Second      // at most, so that a burst of changes is read once
 	keepaliveEvery  = 45 * time.Second // the app gives up after 77 s
 )
 
@@ -45,6 +45,9 @@ type topic struct {
 
 	after  string // the id of the last alert sent
 	notice string // PAUSED or ENDED, once the phone has been told
+
+	stable  time.Duration   // how long it needs no check unless a change is announced
+	session <-chan struct{} // closed when the token's session ends
 }
 
 // topics refuses a request without a valid topic. A revoked one must not cut off its successor.
@@ -128,19 +131,51 @@ func (s *Service) subscribe(ctx context.Context, r *httpd.Request, topics []*top
 	control := func(event string) ntfyEvent {
 		return ntfyEvent{ID: randomID(), Time: s.alerts.now().Unix(), Event: event, Topic: r.PathValue("topics")}
 	}
+	changed := s.alerts.nextChange()
 	emit(append([]ntfyEvent{control("open")}, s.news(r, topics)...)...)
-	look, keepalive := time.After(sleep.Aligned(lookEvery)), time.Tick(keepaliveEvery)
+	look, keepalive := nextLook(topics), time.Tick(keepaliveEvery)
 	for slices.ContainsFunc(topics, func(t *topic) bool { return t.notice != "ENDED" }) {
 		select {
-		case <-look:
+		case <-changed:
+			changed = nil
 			look = time.After(sleep.Aligned(lookEvery))
+		case <-look:
+			changed = s.alerts.nextChange()
 			emit(s.news(r, topics)...)
+			look = nextLook(topics)
 		case <-keepalive:
 			emit(control("keepalive"))
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// nextLook fires when the first of the topics needs a check.
+func nextLook(topics []*topic) <-chan time.Time {
+	stable := rereadAfter
+	for _, t := range topics {
+		stable = min(stable, t.stable)
+	}
+	return time.After(sleep.Aligned(stable + lookEvery))
+}
+
+// follow arranges the next check of an admitted topic. A new session is checked again soon,
+// because the end of its predecessor may still lock the user's keys.
+func (s *Service) follow(ctx context.Context, t *topic, c client) {
+	ended := c.Session.Ended()
+	if ended == t.session {
+		t.stable = s.alerts.stableFor(c.User)
+		return
+	}
+	t.session = ended
+	go func() {
+		select {
+		case <-ended:
+			s.alerts.wake()
+		case <-ctx.Done():
+		}
+	}()
 }
 
 func randomID() string { return strings.ToLower(rand.Text()[:12]) }
@@ -163,6 +198,7 @@ func (s *Service) news(r *httpd.Request, topics []*topic) (events []ntfyEvent) {
 
 // unsent checks the token again, and says once when alerts stop.
 func (s *Service) unsent(r *httpd.Request, t *topic) (list []alert) {
+	t.stable = 0 // no event says that a refusal has ended
 	c, err := s.admit(r, "ntfy", t.token)
 	if err == nil {
 		list, err = s.alerts.of(r.Context(), c.Caller)
@@ -172,6 +208,7 @@ func (s *Service) unsent(r *httpd.Request, t *topic) (list []alert) {
 		t.notice = "PAUSED"
 		if c.id == "" {
 			t.notice = "ENDED"
+			t.stable = rereadAfter
 		}
 		if t.notice == told {
 			return nil
@@ -179,6 +216,7 @@ func (s *Service) unsent(r *httpd.Request, t *topic) (list []alert) {
 		return []alert{{wire.Alert{ID: randomID(), Kind: t.notice}, s.alerts.now()}}
 	}
 	t.notice = ""
+	s.follow(r.Context(), t, c)
 	list = slices.DeleteFunc(list, func(a alert) bool { return a.ID <= t.after })
 	if len(list) > 0 {
 		t.after = list[len(list)-1].ID

@@ -54,13 +54,16 @@ type Service struct {
 	raising   sync.Mutex // makes simultaneous alarms of an app one emergency
 }
 
-// New returns the service. Pass every update of chat to Update.
+// New returns the service. Pass every update of chat to Update, and report calls to CallChanged.
 func New(d Deps) *Service {
 	return &Service{offBy: d.OffBy, silent: d.Silent, alerts: newAlerts(d.Now, d.Ringing, d.Obligations), trackers: newTrackers(d.Now, d.Interval), loggedOut: newLoggedOut(d)}
 }
 
 // Update notes what has changed for a user. It does not block.
 func (s *Service) Update(user identity.UserID, u chat.Update) { s.alerts.update(user, u) }
+
+// CallChanged notes that the result of Deps.Ringing may have changed. It does not block.
+func (s *Service) CallChanged() { s.alerts.wake() }
 
 // Routes returns the endpoints of this package.
 func (s *Service) Routes() (t httpd.Table) {
