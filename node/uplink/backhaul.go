@@ -34,6 +34,8 @@ func (b backhaul) Link() gateway.Link {
 	return gateway.Link{Up: up, ServiceFails: errors.Is(st.Error, coresync.ErrService), Limited: st.Full || st.Limited, Core: st.Core, Reached: reached}
 }
 
+func (b backhaul) Changed() <-chan struct{} { return b.u.edge.Changed() }
+
 // Waiting counts the items that have yet to cross the link, in either direction.
 func (b backhaul) Waiting() int {
 	return b.u.waiting.get(func() int {

@@ -67,8 +67,17 @@ func newAnnouncer() announcer {
 	}
 }
 
+func (a *announcer) linkDiffers(s status) bool {
+	return s.State != a.last.State || s.Core != a.last.Core || s.ServiceFails != a.last.ServiceFails
+}
+
+// owes reports whether a change has yet to be announced.
+func (a *announcer) owes(s status) bool {
+	return a.linkDiffers(s) || a.unheard || !slices.Equal(s.Hears, a.last.Hears)
+}
+
 func (a *announcer) due(now time.Time, s status, heartbeats bool, waiting func() int) bool {
-	changed := s.State != a.last.State || s.Core != a.last.Core || s.ServiceFails != a.last.ServiceFails
+	changed := a.linkDiffers(s)
 	switch silent := now.Sub(a.sent); {
 	case silent >= statusEvery, heartbeats && silent >= heartbeat:
 		return true

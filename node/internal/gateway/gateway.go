@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	gatewayTick = time.Second      // between two looks at the backhaul
-	memberTick  = 30 * time.Second // the same at the age of notes
+	gatewayTick = time.Second      // between two looks of a gateway that is not settled
+	memberTick  = 30 * time.Second // between two looks of other nodes at the age of notes
 	gather      = 50 * time.Millisecond
 	// subscribeSpread bounds the random delay in which another member of a room may subscribe first.
 	subscribeSpread = 800 * time.Millisecond
@@ -42,6 +42,8 @@ const (
 type Backhaul interface {
 	Link() Link
 	Waiting() int
+	// Changed returns a channel that is closed at the next connect or disconnect.
+	Changed() <-chan struct{}
 }
 
 // Deps are what a Service needs of its node.
@@ -129,6 +131,7 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 	roster := s.d.Roster()
 	s.listen()
 	s.post.restore(ctx)
+	link := s.linkChanged()
 	next := s.look(ctx)
 	nextNets := s.lookAtNets(ctx)
 	close(s.ready)
@@ -142,6 +145,7 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 		case <-s.d.Agent.ServedChanged():
 			s.subscribeSoon()
 		case <-s.post.news:
+		case <-link:
 		case <-next:
 		case <-nextNets:
 		}
@@ -152,9 +156,17 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 		for _, e := range s.post.drain() {
 			s.handle(ctx, e)
 		}
+		link = s.linkChanged()
 		next = s.look(ctx)
 		nextNets = s.lookAtNets(ctx)
 	}
+}
+
+func (s *Service) linkChanged() <-chan struct{} {
+	if s.backhaul == nil {
+		return nil
+	}
+	return s.backhaul.Changed()
 }
 
 // listen watches the tags of all network secrets.
@@ -268,10 +280,23 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	if !now.Before(s.subscribe) {
 		s.renew(ctx, unit, distant)
 	}
-	if s.backhaul != nil {
-		return time.After(min(sleep.Aligned(gatewayTick), time.Until(s.subscribe)))
+	return time.After(min(s.pause(own, len(gateways) == 0), time.Until(s.subscribe)))
+}
+
+// pause returns the time until the next look. A gateway is settled if it is the only one and has
+// nothing to send or to retry. It then sleeps until the next status or count of what waits.
+func (s *Service) pause(own status, alone bool) time.Duration {
+	if s.backhaul == nil {
+		return memberTick
 	}
-	return time.After(min(memberTick, time.Until(s.subscribe)))
+	impaired := own.State == stateLimited || own.ServiceFails // ends without an event
+	pending := s.version != s.post.table.version || len(s.handover.asked) > 0 || !s.post.open() || s.announcer.owes(own)
+	if !alone || impaired || pending {
+		return sleep.Aligned(gatewayTick)
+	}
+	untilCount := countEvery + gatewayTick - time.Since(s.announcer.counted) // Aligned takes off up to a second
+	untilStatus := statusEvery - time.Since(s.announcer.sent)
+	return sleep.Aligned(max(gatewayTick, min(untilCount, untilStatus)))
 }
 
 // inTouch returns the gateways that are known to run and to be reachable now.
