@@ -49,6 +49,7 @@ type coreStore struct {
 	work        *pool
 	backoffs    parcelBackoffs // parcels that the node declined
 	refusedFull atomic.Bool    // an upload was refused because the core is full
+	refusals    idler          // woken when refusedFull is set
 
 	unique    *atomic.Int64            // total size of the distinct items transferred
 	withholds func(coresync.Item) bool // reports whether it has taken over an item to upload later; may be nil
@@ -276,6 +277,7 @@ func (s *coreStore) prepareUpload(it coresync.Item, key [16]byte) (put func() er
 		switch {
 		case errors.Is(err, coresync.ErrFull):
 			s.refusedFull.Store(true)
+			s.refusals.wake()
 			return mesh.ErrStoreFull
 		case errors.Is(err, coresync.ErrMetered):
 			return mesh.ErrStoreFull

@@ -394,7 +394,11 @@ func (c *session) serveConnection(ctx, up context.Context) {
 		c.download(ctx)
 	})
 	for ctx.Err() == nil && !c.canRetryUploads() {
-		sleep.For(ctx, sleep.Aligned(mailboxInterval))
+		if c.store.refusedFull.Load() || c.u.edge.Status().Budget > 0 {
+			sleep.For(ctx, sleep.Aligned(mailboxInterval))
+		} else {
+			c.store.refusals.wait(ctx, mailboxInterval)
+		}
 	}
 	end()
 }
