@@ -81,7 +81,7 @@ func (s *server) OnRecord(ctx *gortsplib.ServerHandlerOnRecordCtx) (*base.Respon
 		return status(base.StatusServiceUnavailable), err
 	}
 	s.live(c.login.Camera) // closes the one that was just replaced
-	s.relays[c.login.Camera] = c.relay
+	s.add(c.login.Camera, c.relay)
 	return s.start(c, ctx.Session), nil
 }
 

@@ -52,6 +52,7 @@ type server struct {
 	lib     *gortsplib.Server
 	jobs    sync.WaitGroup
 	warning rate.Sometimes
+	added   chan struct{} // capacity 1; signals a new relay
 
 	mu         sync.Mutex
 	relays     map[string]*relay
@@ -71,7 +72,7 @@ type client struct {
 
 // Serve serves until ctx ends or the listener fails.
 func Serve(ctx context.Context, cfg Config) error {
-	s := &server{cfg: cfg, relays: map[string]*relay{}, warning: rate.Sometimes{Interval: time.Minute}}
+	s := &server{cfg: cfg, relays: map[string]*relay{}, warning: rate.Sometimes{Interval: time.Minute}, added: make(chan struct{}, 1)}
 	s.congestion.paused = map[netip.Addr]time.Time{}
 	s.lib = &gortsplib.Server{
 		RTSPAddress: cfg.Addr, Handler: s, Listen: listen, WriteQueueSize: maxQueued,
@@ -83,12 +84,15 @@ func Serve(ctx context.Context, cfg Config) error {
 	failed := make(chan error, 1)
 	s.jobs.Go(func() { failed <- s.lib.Wait() })
 	defer s.close()
-	tick := time.NewTimer(sleep.Aligned(reviewPeriod))
-	defer tick.Stop()
+	var review <-chan time.Time
 	for {
+		if review == nil && s.busy() {
+			review = time.After(sleep.Aligned(reviewPeriod))
+		}
 		select {
-		case <-tick.C:
-			tick.Reset(sleep.Aligned(reviewPeriod))
+		case <-s.added:
+		case <-review:
+			review = nil
 			s.checkLogins()
 			s.checkRates()
 		case err := <-failed:
@@ -96,6 +100,22 @@ func Serve(ctx context.Context, cfg Config) error {
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// busy reports whether there is anything to review.
+func (s *server) busy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.relays)+len(s.clients)+len(s.congestion.paused) > 0
+}
+
+// add registers a camera's relay and starts the reviews. The caller holds mu.
+func (s *server) add(name string, r *relay) {
+	s.relays[name] = r
+	select {
+	case s.added <- struct{}{}:
+	default:
 	}
 }
 
@@ -179,7 +199,7 @@ func (s *server) source(name string) *relay {
 	if err != nil {
 		return nil
 	}
-	s.relays[name] = r
+	s.add(name, r)
 	return r
 }
 
