@@ -67,6 +67,9 @@ type Deps struct {
 	// Expiry refuses unused certificates, and Issued is told of each new one. Both may be nil.
 	Expiry *credentials.Expiry
 	Issued func(identity.UserID)
+
+	// RosterChanged returns a channel that is closed at the next change of Roster. If it is nil, Roster is polled.
+	RosterChanged func() <-chan struct{}
 }
 
 // Users lists the users whose keys are stored on this node.
@@ -93,6 +96,7 @@ type Bridge struct {
 	invited pendingInvitations
 	viewers viewers
 	server  serverFeed
+	opened  chan struct{} // capacity 1; tells watch that Open has unlocked a user
 }
 
 // New returns the bridge, or nil if the settings leave it off or its CA cannot be opened. The CA is
@@ -101,7 +105,7 @@ func New(d Deps) (*Bridge, error) {
 	if !d.Settings.ATAK.Enabled {
 		return nil, nil
 	}
-	b := &Bridge{node: d, feeds: d.feeds()}
+	b := &Bridge{node: d, feeds: d.feeds(), opened: make(chan struct{}, 1)}
 	var err error
 	if b.ca, err = openCA(d.Folder, d.Shelf); err != nil { // the rest of the node must still start
 		d.Log.Error("the TAK bridge does not start", "err", err)
@@ -162,7 +166,7 @@ func (b *Bridge) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	defer b.door.Close()
-	workers.Go(func() { b.watch(ctx) })
+	workers.Go(func() { b.watch(ctx, b.dropRefused) })
 	workers.Go(func() { b.runFeeds(ctx) })
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		err := b.srv.Run(ctx)
@@ -250,6 +254,10 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	if !b.inGoodStanding(user) { // a revoked device is detected only once its keys are unlocked
 		b.node.Unlocks.release(user)
 		return nil, atak.ErrRefused
+	}
+	select {
+	case b.opened <- struct{}{}:
+	default:
 	}
 	b.viewers.add(user, c)
 	if err := home.Introduce(b.clientPath(c.Serial), c.Secret); err != nil {

@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"time"
 
 	"outrider/atak/enrol"
 	"outrider/mesh/identity"
 	"outrider/node/api/devices"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/sleep"
 )
 
 var _ devices.Bridge = (*Bridge)(nil)
@@ -146,30 +144,4 @@ func (b *Bridge) enrolmentCertificate(host string) (func(*tls.ClientHelloInfo) (
 func (b *Bridge) grantIsValid(g grant) bool {
 	sealed, err := b.node.Users.Keystore(g.user)
 	return err == nil && slices.Equal(sealed, g.keystore) && b.permitted(g.user) == nil
-}
-
-// watchTime is the longest that a revoked or frozen user stays connected.
-const watchTime = time.Second
-
-// watch disconnects users for whom the bridge may no longer act.
-func (b *Bridge) watch(ctx context.Context) {
-	tick := time.NewTimer(sleep.Aligned(watchTime))
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			tick.Reset(sleep.Aligned(watchTime))
-		case <-ctx.Done():
-			return
-		}
-		for _, open := range b.srv.Open() {
-			if user, err := identity.ParseUserID(string(open)); err == nil && !b.inGoodStanding(user) {
-				own, _ := b.Devices(ctx, user) // on error, the event streams are still closed
-				b.srv.Drop(open)
-				for _, c := range own.Clients {
-					b.srv.Withdraw(open, c.ID)
-				}
-			}
-		}
-	}
 }

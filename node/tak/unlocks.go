@@ -3,6 +3,8 @@ package tak
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -69,6 +71,12 @@ func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, er
 	}
 	u.heldByAPI[user] = true
 	return s, nil
+}
+
+func (u *Unlocks) heldByBridge() []identity.UserID {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return slices.Collect(maps.Keys(u.tak))
 }
 
 // release undoes one call of acquire.
