@@ -21,6 +21,10 @@ type follower interface {
 // Follow moves one of the user's emergencies with the positions of their devices, until it ends.
 func (w *Shares) Follow(user identity.UserID, id string) {
 	w.emergencies.Store(user, id)
+	select {
+	case w.followed <- struct{}{}:
+	default:
+	}
 }
 
 func (w *Shares) moveEmergency(ctx context.Context, s *users.Session, user identity.UserID) {

@@ -34,6 +34,8 @@ type Deps struct {
 	Now      func() time.Time
 	Log      *slog.Logger
 	Time     func(time.Time) // called with the receiver's time; may be nil
+	// Unlocked delivers a value after a user's keys were unlocked. If it is nil, Chat is polled.
+	Unlocked <-chan struct{}
 }
 
 // Chat gives access to the users whose keys are unlocked.
@@ -47,6 +49,7 @@ type Shares struct {
 	d        Deps
 	receiver *position.Source
 	wake     chan struct{} // capacity 1; signals a new share or position
+	followed chan struct{} // capacity 1; signals a new entry in emergencies
 
 	emergencies sync.Map // by user: the ID of that user's emergency alert, whose position is kept up to date
 
@@ -67,7 +70,7 @@ func New(d Deps) *Shares {
 	receiver := position.New(position.Options{GPSD: gpsd, Device: device, Log: d.Log})
 	receiver.OnTime(d.Time)
 	return &Shares{
-		d: d, receiver: receiver,
+		d: d, receiver: receiver, followed: make(chan struct{}, 1),
 		wake: make(chan struct{}, 1), sent: make(map[chat.MessageID]time.Time), device: make(map[identity.UserID]position.Fix),
 	}
 }
@@ -80,27 +83,43 @@ func (w *Shares) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
+// send runs a timer only while an unlocked user has a share or an emergency.
 func (w *Shares) send(ctx context.Context) error {
-	due := time.NewTimer(liveTick)
-	defer due.Stop()
+	due := time.After(liveTick)
+	resume := func() {
+		if due == nil {
+			due = time.After(sleep.Aligned(liveTick))
+		}
+	}
+	wasBusy := false // one more round deletes a share that ended while it was being listed
 	for {
 		select {
-		case <-due.C:
+		case <-w.d.Unlocked:
+			resume()
+			continue
+		case <-w.followed:
+			resume()
+			continue
+		case <-due:
 		case <-w.wake:
 		case <-ctx.Done():
 			return nil
 		}
-		next := w.share(ctx)
+		next, busy := w.share(ctx)
 		if next == liveTick { // no share is due sooner
 			next = sleep.Aligned(next)
 		}
-		due.Reset(next)
+		due = nil
+		if busy || wasBusy || w.d.Unlocked == nil {
+			due = time.After(next)
+		}
+		wasBusy = busy
 	}
 }
 
 // share sends a position for each share that is due, and returns the time until the next one is.
-// Users whose keys are locked are skipped until their next login.
-func (w *Shares) share(ctx context.Context) (next time.Duration) {
+// Users whose keys are locked are skipped until their next login. busy is false if nothing is left to do.
+func (w *Shares) share(ctx context.Context) (next time.Duration, busy bool) {
 	next = liveTick
 	seen := make(map[chat.MessageID]bool)
 	for _, h := range w.d.Chat.Hosted() {
@@ -110,6 +129,8 @@ func (w *Shares) share(ctx context.Context) (next time.Duration) {
 		}
 		w.moveEmergency(ctx, s, h.User)
 		list, err := s.LiveShares(ctx)
+		_, raised := w.emergencies.Load(h.User)
+		busy = busy || raised || err != nil || len(list) > 0
 		if err != nil {
 			continue // locked meanwhile
 		}
@@ -125,7 +146,7 @@ func (w *Shares) share(ctx context.Context) (next time.Duration) {
 			delete(w.sent, id)
 		}
 	}
-	return next
+	return next, busy
 }
 
 // shareOne sends a share's position if one is due and available, and returns the time until the
