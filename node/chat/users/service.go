@@ -45,6 +45,8 @@ type Service struct {
 	unlocking sync.Mutex // one change of who is unlocked at a time
 	stopped   bool       // Run has ended; guarded by unlocking
 
+	opened chan struct{} // see Unlocked
+
 	mu       sync.Mutex
 	sessions map[identity.UserID]*Session
 	waiting  map[identity.UserID]map[bundle.ID]bool
@@ -81,6 +83,7 @@ func NewGuarded(cfg chat.Config, guard Guard) *Service {
 		sessions:  make(map[identity.UserID]*Session),
 		waiting:   make(map[identity.UserID]map[bundle.ID]bool),
 		archivers: archivers{by: map[identity.UserID]archiver{}},
+		opened:    make(chan struct{}, 1),
 	}
 	s.banner = &banner{cfg: &s.cfg}
 	s.watched, s.formers = epochs.NewWatched(&s.cfg), standing.NewTable(&s.cfg)
@@ -315,8 +318,15 @@ func (s *Service) adopt(ctx context.Context, user identity.UserID, keys chat.Key
 	if running {
 		s.inbox.put(resumeSession{u})
 	}
+	select {
+	case s.opened <- struct{}{}:
+	default:
+	}
 	return u, nil
 }
+
+// Unlocked delivers a value after one or more users were unlocked. It is for a single reader.
+func (s *Service) Unlocked() <-chan struct{} { return s.opened }
 
 // resumeSession asks the loop to go on with what a session had begun.
 type resumeSession struct{ *Session }
