@@ -17,8 +17,12 @@ import (
 // newCalls creates the service for voice and video calls.
 func (n *member) newCalls() *calls.Calls {
 	return calls.New(calls.Deps{
-		Settings: n.cfg, Node: n.home.ID(), Hosted: n.home.Accounts.Users, Now: n.clock.Now, Changed: n.hub.Call, Log: n.log,
+		Settings: n.cfg, Node: n.home.ID(), Hosted: n.home.Accounts.Users, Now: n.clock.Now, Log: n.log,
 		Bus: n.bus, Roster: n.people, Policies: n.rules, Seated: n.hub.Seated,
+		Changed: func(c calls.Call) {
+			n.hub.Call(c)
+			n.pocket.CallChanged()
+		},
 		Name: func(id identity.UserID) (string, bool) {
 			u, ok := n.roster.User(id)
 			return u.Name, ok
