@@ -126,7 +126,7 @@ func (n *member) newUplink() *uplink.Uplink {
 		Now:     n.clock.Now,
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
-		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, Urgent: n.roster.Urgent,
+		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, PolicyChanged: n.rules.Changed, Urgent: n.roster.Urgent,
 		Dial: n.around.DialCore, StreamPair: n.around.StreamPair,
 		Member: &coresync.Membership{Network: n.root.ID(), Root: n.root.Key(), Node: n.home.ID(), Proofs: n.roster.Proofs, Changed: n.roster.Changed},
 	})

@@ -96,7 +96,10 @@ type Config struct {
 	// Align, if set, may shorten the pause between two checks, so that they share a wake-up of the
 	// processor with other work. It does not move scheduled announcements.
 	Align func(time.Duration) time.Duration
-	Log   *slog.Logger
+	// Changed returns a channel that is signalled when Around or Quiet may have changed. If it is nil
+	// or returns nil, they are polled.
+	Changed func() <-chan struct{}
+	Log     *slog.Logger
 }
 
 // Found describes a node that is currently on one of this machine's LANs.
@@ -150,8 +153,12 @@ func (a *Announcer) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var lastPoll time.Time
+	var changed <-chan struct{}
 	for {
+		signalled := false
 		select {
+		case <-changed:
+			signalled = true
 		case <-timer.C:
 		case <-ctx.Done():
 			return nil
@@ -162,6 +169,13 @@ func (a *Announcer) Run(ctx context.Context) error {
 			a.pollInterfaces(now)
 		}
 		untilDue, pause := a.announceIfDue(now), lookTime
+		changed = nil
+		if a.c.Changed != nil && !signalled { // further signals wait for one pause
+			changed = a.c.Changed()
+		}
+		if changed != nil {
+			pause = max(lookTime, interfacePoll+timerSlack-now.Sub(lastPoll))
+		}
 		if a.c.Align != nil {
 			pause = a.c.Align(pause)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh/announce"
@@ -26,7 +27,7 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 	listens := announcedListeners(c)
 	a, err := announce.Open(announce.Config{
 		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: announceInterval(c.LinkClass()),
-		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn, Align: sleep.Aligned,
+		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn, Align: sleep.Aligned, Changed: near.changes.channel,
 		Keys: near.allKeys, Known: near.member, Around: near.memberCount, Found: near.announced, Log: log,
 		Clone: func() {
 			if !near.cloned.Swap(true) {
@@ -42,6 +43,26 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 		near.awaitMeasurement(ctx)
 		return a.Run(ctx)
 	}
+}
+
+// nearChanges tells LAN discovery that gossip's members or an interface's mode may have changed.
+type nearChanges struct {
+	c        chan struct{}
+	reported atomic.Bool // false while the node is still joining, when nothing calls signal
+}
+
+func (n *nearChanges) signal() {
+	select {
+	case n.c <- struct{}{}:
+	default:
+	}
+}
+
+func (n *nearChanges) channel() <-chan struct{} {
+	if n.reported.Load() {
+		return n.c
+	}
+	return nil
 }
 
 // announceInterval returns the time between announcements. It is longer on Wi-Fi, which sends

@@ -166,6 +166,7 @@ func (d *dialer) run(ctx context.Context) error {
 				if !more {
 					return nil
 				}
+				d.near.changes.signal()
 				wait = !d.hear()
 			case <-d.found:
 				wait = !d.hear()

@@ -24,6 +24,7 @@ func (r *Reach) followModes(ctx context.Context) error {
 	tick := time.NewTimer(sleep.Aligned(reviewInterval))
 	defer tick.Stop()
 	modes := modeWatch{}
+	r.d.Near.changes.reported.Store(true)
 	for {
 		r.channels.follow(ctx, radios.Channels())
 		peers, heard := r.channels.peers(), r.channels.radioPeers()
@@ -39,6 +40,7 @@ func (r *Reach) followModes(ctx context.Context) error {
 		r.live.connect(ctx, peers)
 		select {
 		case <-radios.Changed():
+			r.d.Near.changes.signal()
 		case <-r.channels.changed:
 		case <-r.live.changed:
 		case <-tick.C:

@@ -36,12 +36,13 @@ type Gossip interface {
 // gets it over a link. One Near serves both the temporary gossip that runs during enrolment and
 // the one that replaces it.
 type Near struct {
-	now    func() time.Time
-	news   chan struct{}          // holds at most one signal; see News
-	radios *radio.Radios          // set by Measure
-	silent func(link string) bool // reports whether an interface is under radio silence
-	rates  string                 // the file that keeps the rates of thin interfaces; may be empty
-	cloned atomic.Bool            // another machine has announced this node's ID
+	now     func() time.Time
+	news    chan struct{}          // holds at most one signal; see News
+	radios  *radio.Radios          // set by Measure
+	silent  func(link string) bool // reports whether an interface is under radio silence
+	changes nearChanges
+	rates   string      // the file that keeps the rates of thin interfaces; may be empty
+	cloned  atomic.Bool // another machine has announced this node's ID
 
 	// The gossip keys have their own lock to avoid a deadlock. They are read while a network
 	// interface's lock is held, and gossip takes those locks while mu may be held.
@@ -61,7 +62,8 @@ type sighting struct {
 
 // NewNear returns an empty Near.
 func NewNear() *Near {
-	return &Near{now: time.Now, radios: &radio.Radios{}, silent: func(string) bool { return false }, news: make(chan struct{}, 1), found: map[identity.NodeID]sighting{}}
+	return &Near{now: time.Now, radios: &radio.Radios{}, silent: func(string) bool { return false }, changes: nearChanges{c: make(chan struct{}, 1)},
+		news: make(chan struct{}, 1), found: map[identity.NodeID]sighting{}}
 }
 
 // Follow sets the gossip instance that n reads members from and reports sightings to.

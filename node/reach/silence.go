@@ -8,6 +8,7 @@ func (n *Near) SetSilence(on func(link string) bool) { n.silent = on }
 // SilenceChanged ends the links on silent interfaces, and looks for neighbours on the others.
 func (r *Reach) SilenceChanged() {
 	r.d.Near.radios.Wake()
+	r.d.Near.changes.signal()
 	r.gossip.Recheck()
 	r.dialer.wakeUp()
 }

@@ -51,6 +51,8 @@ type coreStore struct {
 	refusedFull atomic.Bool    // an upload was refused because the core is full
 	refusals    idler          // woken when refusedFull is set
 
+	uploadedTo func() // called when purgeTags may have grown; may be nil
+
 	unique    *atomic.Int64            // total size of the distinct items transferred
 	withholds func(coresync.Item) bool // reports whether it has taken over an item to upload later; may be nil
 	uploaded  func(bundle.Bundle)      // called with each uploaded bundle; may be nil
@@ -324,6 +326,9 @@ func (s *coreStore) item(op mesh.Op, began time.Time) (it *coresync.Item, key [1
 		if r.Header.Kind != bundle.KindControl {
 			s.mine[r.ID] = r.Header.Tag
 			s.sentTo[r.Header.Tag] = began
+			if s.uploadedTo != nil {
+				s.uploadedTo()
+			}
 		}
 		if s.ledger.Has(r.ID) {
 			return nil, key, &r.ID

@@ -76,6 +76,8 @@ type Deps struct {
 	Urgent    func(payload []byte) bool              // whether a control object goes before all messages; may be nil
 	Member    *coresync.Membership                   // lets the core obey revocations; may be nil
 
+	PolicyChanged func() <-chan struct{} // see coresync.Config; may be nil
+
 	// Dial and StreamPair replace the sockets to the core and to its agent, for tests in virtual time. They may be nil.
 	Dial       func(ctx context.Context, addr string) (net.Conn, error)
 	StreamPair func() (a, b pipe.Conn, err error)
@@ -118,6 +120,7 @@ func New(d Deps) *Uplink {
 	c := Edge(d.Settings, d.Folder)
 	c.ProxyOnly = d.ProxyOnly
 	c.Policy = d.Policy
+	c.PolicyChanged = d.PolicyChanged
 	c.Dial = d.Dial
 	c.Align = sleep.AlignedTick
 	c.Member = d.Member
@@ -269,6 +272,8 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	c.store.resumePurges(caughtUp.Purges())
 	c.store.urgent = u.node.Urgent
 	c.feed = u.edge.NewFeed(core, u.node.file("checkpoint"), feedReader{c})
+	c.feed.Changed = u.node.Unit.Replanned()
+	c.store.uploadedTo = c.feed.Wake
 	c.store.resumePurges(c.feed.Purges())
 	defer c.store.files.close()
 	c.store.unique = &u.unique

@@ -38,6 +38,9 @@ type Config struct {
 	// Policy returns what the current signed policy adds: further pins, and routes to try
 	// before Ways. It may be nil.
 	Policy func() (pins []string, ways []way.Way)
+	// PolicyChanged returns a channel that is closed at the next change of the policy. If it is nil,
+	// ProxyOnly and Policy are polled.
+	PolicyChanged func() <-chan struct{}
 
 	Metering Metering // limits for a link that is billed by volume
 

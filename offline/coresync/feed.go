@@ -45,11 +45,15 @@ type Reader interface {
 type Feed struct {
 	// OnLost is called after Status.LostFeeds has grown. Set it before Run, or leave it nil.
 	OnLost func()
+	// Changed is signalled, or Wake is called, when the reader's mailboxes may have changed. If it is
+	// nil, they are polled. Set it before Run.
+	Changed <-chan struct{}
 
 	edge   *Edge
 	reader Reader
 	core   [16]byte
 	file   string
+	wake   chan struct{}
 
 	handle     []byte
 	lost       bool // an earlier handle has become invalid
@@ -70,11 +74,20 @@ type Feed struct {
 // NewFeed makes the feed from a core. It keeps its progress in file, unless that is empty.
 func (e *Edge) NewFeed(core [16]byte, file string, r Reader) *Feed {
 	raw, _ := os.ReadFile(file) // without it everything is offered again
-	return &Feed{edge: e, reader: r, core: core, file: file, patience: pollPatience, done: readCheckpoint(raw, core), retry: map[identity.Tag]time.Time{}}
+	return &Feed{edge: e, reader: r, core: core, file: file, wake: make(chan struct{}, 1), patience: pollPatience, done: readCheckpoint(raw, core), retry: map[identity.Tag]time.Time{}}
+}
+
+// Wake makes the feed read the mailboxes again. It does not block.
+func (f *Feed) Wake() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
 }
 
 // Retry has a mailbox offered again after a while. It may be called during Run.
 func (f *Feed) Retry(tag identity.Tag, after time.Duration) {
+	defer f.Wake()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if at, ok := f.retry[tag]; !ok || after < time.Until(at) {
@@ -179,8 +192,18 @@ func (f *Feed) poll(ctx context.Context, s *session, q question) (a answer, err 
 		a, err := s.ask(asking, q)
 		answered <- result{a, err}
 	}()
+	tick := time.After(min(time.Until(f.looked.Add(feedTick)), f.edge.cfg.aligned(feedTick)))
+	soon := func() {
+		if tick == nil {
+			tick = time.After(min(feedTick-time.Since(f.looked)%feedTick, f.edge.cfg.aligned(feedTick)))
+		}
+	}
 	for {
 		select {
+		case <-f.Changed:
+			soon()
+		case <-f.wake:
+			soon()
 		case r := <-answered:
 			if errors.Is(asking.Err(), context.DeadlineExceeded) {
 				f.patience = min(2*f.patience, quietMax)
@@ -189,13 +212,24 @@ func (f *Feed) poll(ctx context.Context, s *session, q question) (a answer, err 
 				return a, errFeedGone
 			}
 			return r.answer, r.err
-		case <-time.After(min(time.Until(f.looked.Add(feedTick)), f.edge.cfg.aligned(feedTick))):
+		case <-tick:
+			tick = nil
 			f.checkpoint(checkpointSave)
 			if err := f.follow(ctx, s); err != nil {
 				return a, err
 			}
+			if f.needsTick() {
+				soon()
+			}
 		}
 	}
+}
+
+// needsTick reports whether a checkpoint or a retry waits, or the mailboxes have to be polled.
+func (f *Feed) needsTick() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.Changed == nil || f.reached != nil || len(f.retry) > 0
 }
 
 // take hands an answer to the reader. Unless it succeeds, the next poll has it repeated.

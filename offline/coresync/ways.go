@@ -10,8 +10,12 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// policyEvery is how often a connection is checked against the current policy.
-const policyEvery = time.Second
+// A connection is checked against the policy within policyEvery of a change, and at least
+// every policyRecheck, since a policy also begins to apply when a user's keys are restored.
+const (
+	policyEvery   = time.Second
+	policyRecheck = 30 * time.Second
+)
 
 // loadWays returns the configured routes to the core (a way.Way is a proxy or the direct route)
 // with their proxy logins loaded. If none is configured, it returns the direct route.
@@ -72,7 +76,25 @@ func (e *Edge) connect(ctx context.Context) (*session, error) {
 // enforcePolicy closes the connection of s when it is direct and a policy forbids that, or when
 // the list of routes changes.
 func (e *Edge) enforcePolicy(s *session) {
-	for (s.monitor.way.Proxied() || !e.cfg.proxyOnly()) && slices.Equal(s.ways, e.ways()) {
+	for {
+		var policy, roster <-chan struct{}
+		if e.cfg.PolicyChanged != nil {
+			policy = e.cfg.PolicyChanged()
+		}
+		if m := e.cfg.Member; m != nil && m.Changed != nil {
+			roster = m.Changed()
+		}
+		if !s.monitor.way.Proxied() && e.cfg.proxyOnly() || !slices.Equal(s.ways, e.ways()) {
+			break
+		}
+		if policy != nil {
+			select {
+			case <-policy:
+			case <-roster:
+			case <-time.After(e.cfg.aligned(policyRecheck)):
+			case <-s.ctx.Done():
+			}
+		}
 		select {
 		case <-s.ctx.Done():
 			return

@@ -64,6 +64,8 @@ type Deps struct {
 
 // A Service is one node's part in the gateway protocol.
 type Service struct {
+	replanned chan struct{} // see Replanned
+
 	d     Deps
 	self  identity.NodeID
 	plan  atomic.Pointer[Plan]
@@ -95,7 +97,20 @@ func New(d Deps) *Service {
 	s.bridges.tracker = topology.NewTracker(s.self)
 	s.rechecks = rate.NewLimiter(rate.Every(recheckEvery), recheckBurst)
 	s.plan.Store(&Plan{})
+	s.replanned = make(chan struct{}, 1)
 	return s
+}
+
+// Replanned is signalled when the plan or the node's own tags may have changed. It has one reader,
+// and is nil for a nil Service.
+func (s *Service) Replanned() <-chan struct{} {
+	if s == nil {
+		return nil
+	}
+	if s.d.Preset == identity.PresetOpsec { // Run makes no plans
+		return s.d.Agent.ServedChanged()
+	}
+	return s.replanned
 }
 
 // Plan returns the current plan. That of a nil Service serves one node alone.
@@ -328,6 +343,10 @@ func (s *Service) replan(workers []name, secrets []identity.NetworkSecret, other
 		p.subscribed = subscribed(s.notes, append(slices.Clone(workers), p.self))
 	}
 	s.plan.Store(p)
+	select {
+	case s.replanned <- struct{}{}:
+	default:
+	}
 	if servingChanged || !slices.EqualFunc(p.Gateways, old.Gateways, func(a, b Gateway) bool { return a.Silent == b.Silent }) {
 		s.d.Changed()
 	}
