@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"outrider/mesh/identity"
 )
 
 // A countedBackhaul changes independently of the gateway's roster.
@@ -34,4 +36,24 @@ func TestSettledGatewaySleepsUntilItsLinkChanges(t *testing.T) {
 		pass(4 * gather)
 		want(t, "statuses after a disconnect", g.arrivals()-before, 1)
 	})
+}
+
+func TestNewTagSignalsTheUplink(t *testing.T) {
+	for _, preset := range []identity.Preset{identity.PresetStandard, identity.PresetOpsec} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newNode(t, false)
+			g.stop()
+			d := g.d
+			d.Preset = preset
+			s := New(d)
+			background(t, func(ctx context.Context) { _ = s.Run(ctx, g) })
+			pass(time.Minute)
+			for len(s.Replanned()) > 0 {
+				<-s.Replanned()
+			}
+			d.Agent.Watch([]identity.Tag{{7}}, nil)
+			pass(2 * gather)
+			want(t, "signals", len(s.Replanned()), 1)
+		})
+	}
 }
