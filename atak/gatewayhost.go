@@ -87,6 +87,16 @@ func (g *gates) toGateway(user PersonID, m Message) {
 	}
 }
 
+// regroupGateway tells the gateway, if there is one, that its members may have changed.
+func (g *gates) regroupGateway() {
+	if g == nil {
+		return
+	}
+	if gu := g.attached.Load(); gu != nil {
+		gu.gateway.Load().Regroup()
+	}
+}
+
 // isFromGateway reports whether the feed has a gateway, and a user is a gateway user. Exporting
 // what such a user has posted would return it to the server.
 func (gu *feedGroup) isFromGateway(author PersonID) bool {
@@ -98,6 +108,8 @@ func (gu *feedGroup) isFromGateway(author PersonID) bool {
 }
 
 func (h *gatewayHost) Self() string { return h.self.uid() }
+
+func (h *gatewayHost) Done() <-chan struct{} { return h.over }
 
 func (h *gatewayHost) Ended() bool {
 	select {

@@ -308,6 +308,7 @@ func (s *Server) Regroup(user PersonID) {
 			signal(c.regroup)
 		}
 	}
+	s.gates.Load().regroupGateway()
 }
 
 // Drop closes a user's connections and session. Clients with a valid certificate will reconnect.

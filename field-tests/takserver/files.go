@@ -11,9 +11,13 @@ type file struct {
 	tool string
 }
 
-// ServeHTTP serves the calls with which ATAK sends a package to a contact. An upload is listed for
+// ServeHTTP serves the archive, and the calls with which ATAK sends a package to a contact. An upload is listed for
 // everybody until its tool is changed, and a second upload of a hash is refused.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/Marti/api/cot/sa" {
+		s.serveArchive(w, r)
+		return
+	}
 	hash, body := r.URL.Query().Get("hash"), io.Reader(r.Body)
 	if part, _, err := r.FormFile("assetfile"); err == nil {
 		body = part

@@ -18,17 +18,19 @@ import (
 //
 //   - A connection has the first callsign that it announces with an endpoint, and no other.
 //   - A callsign leads to the last connection that announced it, and to none once that one closes.
-//   - Recipients get no <marti> element, and an event for an absent callsign is lost.
+//   - Recipients get no <marti> element, and an event for an absent callsign is only archived.
 //   - A new connection gets everybody's last position.
 type Server struct {
 	// Goatak makes a callsign lead to all its connections, keeps <marti>, and replays no positions.
 	// Instead, a client that announces itself gets all earlier chats for its callsign.
 	Goatak bool
+	// NoArchive turns off the archive, which goatak never has.
+	NoArchive bool
 
 	mu      sync.Mutex
 	clients []*client
 	routes  map[string]*client
-	log     []cot.Event
+	log     []record
 	files   map[string]file
 }
 
@@ -104,11 +106,11 @@ func (s *Server) handle(from *client, e cot.Event) {
 		s.routes[e.Callsign()] = from
 		for _, old := range s.log {
 			if to, _, _ := old.Dests(); s.Goatak && old.Type == "b-t-f" && slices.Contains(to, e.Callsign()) {
-				from.put(old)
+				from.put(old.Event)
 			}
 		}
 	}
-	s.log = append(s.log, e)
+	s.log = append(s.log, record{e, time.Now()})
 	s.route(from, e)
 }
 

@@ -77,6 +77,14 @@ func (cs *contacts) hear(p party) {
 	}
 }
 
+// remember adds a client that may be offline.
+func (cs *contacts) remember(p party) {
+	if cs.find(p.Callsign) == nil {
+		cs.hear(p)
+		cs.leave(p.UID)
+	}
+}
+
 func (cs *contacts) makeRoom() {
 	oldestFirst := slices.SortedFunc(maps.Keys(cs.byKey), func(a, b string) int { return cs.byKey[a].Saved.Compare(cs.byKey[b].Saved) })
 	for _, key := range oldestFirst {

@@ -28,8 +28,9 @@ type claim struct {
 }
 
 type peer struct {
-	claims map[string]claim
-	heard  time.Time
+	claims  map[string]claim
+	heard   time.Time
+	covered time.Time
 }
 
 // An election decides which gateway represents each subject. A holder keeps its subject until it
@@ -44,6 +45,8 @@ type election struct {
 	news     []string  // entries of handled for the next beacon
 	receipts []receipt // for messages that another gateway has sent
 	next     time.Time // when the next beacon is due
+	decided  time.Time
+	covered  time.Time // the earliest of catchUp.covered among the members that it holds
 }
 
 func newElection(self string) *election {
@@ -71,9 +74,20 @@ func (el *election) peerHolds(subject string) bool {
 	return false
 }
 
+// peerCovered returns the server's time up to which another holder has had a subject's events, or zero.
+func (el *election) peerCovered(subject string) time.Time {
+	for _, p := range el.peers {
+		if p.claims[subject].holds {
+			return p.covered
+		}
+	}
+	return time.Time{}
+}
+
 // decide updates the claims. The map has the subjects that this gateway can represent, and
 // whether each is near.
 func (el *election) decide(subjects map[string]bool) {
+	el.decided = time.Now()
 	maps.DeleteFunc(el.peers, func(_ string, p peer) bool { return time.Since(p.heard) > peerTimeout })
 	claims, claimed := map[string]claim{}, map[string]time.Time{}
 	for subject, near := range subjects {
@@ -102,10 +116,11 @@ func (el *election) wins(subject string, near bool) bool {
 	return true
 }
 
-// markHandled tells the other gateways that this one has forwarded an event.
-func (el *election) markHandled(key string) {
+// markHandled tells the other gateways that this one has forwarded an event. With forArchive it
+// does so even if none is connected, for those that search the server's archive later.
+func (el *election) markHandled(key string, forArchive bool) {
 	el.handled.add(key)
-	if len(el.peers) > 0 && len(el.news) < maxPending {
+	if (forArchive || len(el.peers) > 0) && len(el.news) < maxPending {
 		el.news = append(el.news, key)
 	}
 }
@@ -127,7 +142,7 @@ func (el *election) beacon() (cot.Event, bool) {
 	}
 	n := min(len(el.news), maxNews)
 	body := cot.E("__gateway", "id", el.self, "can", list(func(claim) bool { return true }), "near", list(func(c claim) bool { return c.near }),
-		"holds", list(func(c claim) bool { return c.holds }), "handled", strings.Join(el.news[:n], " "))
+		"holds", list(func(c claim) bool { return c.holds }), "handled", strings.Join(el.news[:n], " "), "covered", el.covered.UTC().Format(timeLayout))
 	for _, r := range el.receipts {
 		body = body.With(cot.E("receipt", "id", r.id, "type", r.kind))
 	}
@@ -154,7 +169,8 @@ func (el *election) hear(e *cot.Event) (receipts []receipt) {
 	for _, subject := range list("can") {
 		claims[subject] = claim{slices.Contains(near, subject), slices.Contains(holds, subject)}
 	}
-	el.peers[id] = peer{claims, time.Now()}
+	covered, _ := time.Parse(timeLayout, body.Attr("covered")) // zero covers nothing
+	el.peers[id] = peer{claims, time.Now(), covered}
 	if !maps.Equal(old.claims, claims) || len(holds) == 0 && el.holdsAny() { // it may have just connected
 		el.next = time.Time{}
 	}

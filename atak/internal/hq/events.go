@@ -24,7 +24,10 @@ const (
 // ContactMark names the element that marks an imported track as the position of a contact.
 const ContactMark = "__contact"
 
-const eventLife = 24 * time.Hour
+const (
+	eventLife  = 24 * time.Hour
+	timeLayout = "2006-01-02T15:04:05.000Z"
+)
 
 // A party is the sender or recipient of an event.
 type party struct{ UID, Callsign string }
@@ -42,7 +45,7 @@ func chatDetail(element string, from, to party, id string) []cot.Element {
 }
 
 func chatEvent(from, to party, id, text string, sent time.Time) cot.Event {
-	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+from.UID, "to", to.UID, "time", sent.UTC().Format("2006-01-02T15:04:05.000Z"))
+	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+from.UID, "to", to.UID, "time", sent.UTC().Format(timeLayout))
 	remarks.Text = text
 	e := stream.Now("GeoChat."+from.UID+"."+to.UID+"."+id, typeChat, eventLife, append(chatDetail("__chat", from, to, id), remarks)...)
 	e.How = "h-g-i-g-o"
@@ -98,6 +101,23 @@ func authorOf(e *cot.Event) party {
 	}
 	chat := e.Find("__chat")
 	return party{cmp.Or(e.Find("link").Attr("uid"), chat.Child("chatgrp").Attr("uid0")), chat.Attr("senderCallsign")}
+}
+
+// messageID returns the id that the receipts for a chat or an offer repeat.
+func messageID(e *cot.Event) string {
+	return cmp.Or(e.Find("__chat").Attr("messageId"), e.Find("ackrequest").Attr("uid"), e.UID)
+}
+
+// eventKey identifies a chat, offer or receipt for a member at all gateways. Other events have none.
+func eventKey(e *cot.Event, member string) string {
+	switch e.Type {
+	case typeChat, typeOffer:
+		return digest(authorOf(e).UID, member, messageID(e))
+	case typeDelivered, typeRead, typeAck:
+		r := receiptOf(e)
+		return digest(r.id, r.kind)
+	}
+	return ""
 }
 
 // textFor returns the text of a chat that is meant for a member, or "". A text in a team or group

@@ -46,6 +46,8 @@ type ports struct {
 	tracks     chan cot.Event
 	changed    chan string // message ids
 	missed     atomic.Bool // changed was full
+	regrouped  atomic.Bool // the users or policies have changed
+	woken      chan struct{}
 	status     atomic.Pointer[Status]
 }
 
@@ -55,11 +57,12 @@ type connection struct{ out chan cot.Event }
 // New returns a gateway that is not running yet.
 func New(c Config) *Gateway {
 	p := &ports{heard: make(chan cot.Event), broadcasts: make(chan Broadcast, maxPending), tracks: make(chan cot.Event, 2*maxMembers), changed: make(chan string, 256)}
+	p.woken = make(chan struct{}, 1)
 	p.status.Store(new(Status))
 	return &Gateway{c, p}
 }
 
-// Status returns the state as of the last second.
+// Status returns the state as of the last step.
 func (g *Gateway) Status() Status { return *g.ports.status.Load() }
 
 // Run serves until ctx ends.
@@ -82,11 +85,21 @@ func (g *Gateway) Run(ctx context.Context) {
 func (g *Gateway) Connected() <-chan cot.Event {
 	c := &connection{make(chan cot.Event, 4*sendBurst)}
 	g.ports.connection.Store(c)
+	g.ports.wake()
 	return c.out
 }
 
 // Disconnected says that the feed's connection has ended.
-func (g *Gateway) Disconnected() { g.ports.connection.Store(nil) }
+func (g *Gateway) Disconnected() {
+	g.ports.connection.Store(nil)
+	g.ports.wake()
+}
+
+// Regroup says that the users, rooms or policies have changed. It does not block.
+func (g *Gateway) Regroup() {
+	g.ports.regrouped.Store(true)
+	g.ports.wake()
+}
 
 // Hear takes an event from the feed's connection, and waits until the gateway has it.
 func (g *Gateway) Hear(ctx context.Context, e cot.Event) {

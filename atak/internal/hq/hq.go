@@ -40,6 +40,8 @@ type Host interface {
 	Self() string
 	// Ended reports that the user's session is over, so that a new Host is needed.
 	Ended() bool
+	// Done is closed once the session has ended.
+	Done() <-chan struct{}
 	Store() Store
 	Members(context.Context) ([]Member, error)
 	// Allows reports whether a user is a member at this moment, and may share positions.

@@ -59,9 +59,9 @@ func TestATextWaitsForItsContactAndItsReceipt(t *testing.T) {
 		n.receive(Message{ID: "1", Peer: alice.UID, Text: "[command] first"})
 		n.receive(Message{ID: "2", Peer: alice.UID, Text: "[COMMAND] recalled"})
 		n.receive(Message{ID: "3", Peer: alice.UID, Text: "[COMMAND] expired", Expires: time.Now().Add(time.Minute)})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // virtual time: the third message expires
 		n.change("expired", func(m *Message) { m.Text = "" })
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // virtual time: the others outlast textRetry while their contact is away
 		n.stop()
 		n.start(t)
 		n.change("recalled", func(m *Message) { m.Text = "" })
@@ -192,6 +192,23 @@ func TestTwoGatewaysForwardEverythingOnce(t *testing.T) {
 			expect(t, slices.Concat(first.lines(), second.lines()), 1, "direct "+id)
 			expect(t, slices.Concat(first.lines(), second.lines()), 1, "room all "+id)
 		}
+	})
+}
+
+func TestAnIdleGatewayWakesOnlyForItsDeadlines(t *testing.T) {
+	onBothServers(t, func(t *testing.T, n *fakeNode, _ *device) {
+		wantAtMost := func(perMinute int64) {
+			t.Helper()
+			time.Sleep(time.Minute) // virtual time: the last change settles
+			n.wakeUps.Store(0)
+			time.Sleep(10 * time.Minute) // virtual time: the span that is measured
+			if got := n.wakeUps.Load() / 10; got > perMinute {
+				t.Errorf("got %d wake-ups a minute, want at most %d", got, perMinute)
+			}
+		}
+		wantAtMost(12) // six beacons, and the members' announcements with their echoes
+		n.Disconnected()
+		wantAtMost(1)
 	})
 }
 

@@ -61,11 +61,12 @@ type inbox struct {
 	pending   map[string]*incoming
 }
 
-// accept takes a chat or an offer that has arrived on a member's connection.
-func (ib *inbox) accept(ctx context.Context, to *member, e *cot.Event) {
+// accept takes a chat or an offer for a member.
+func (ib *inbox) accept(ctx context.Context, event memberEvent) {
+	to, e := event.to, &event.Event
 	from, text := authorOf(e), textFor(e, to.party())
-	in := &incoming{From: from.Callsign, To: to.UID, ID: cmp.Or(e.Find("__chat").Attr("messageId"), e.Find("ackrequest").Attr("uid"), e.UID), Changed: time.Now()}
-	key := digest(from.UID, to.UID, in.ID)
+	in := &incoming{From: from.Callsign, To: to.UID, ID: messageID(e), Changed: time.Now()}
+	key := eventKey(e, to.UID)
 	if e.Type == typeChat && text == "" || ib.pending[key] != nil || ib.election.handled.has(key) {
 		return
 	}
@@ -73,7 +74,11 @@ func (ib *inbox) accept(ctx context.Context, to *member, e *cot.Event) {
 		ib.losses.Add(stream.KindOf(e.Type), stream.Malformed, 1)
 		return
 	}
-	ib.contacts.hear(from)
+	if event.archived {
+		ib.contacts.remember(from)
+	} else {
+		ib.contacts.hear(from)
+	}
 	ib.members.sendContacts(ctx, to, ib.contacts.labels(), true) // so that the member can answer
 	ib.makeRoom()
 	var err error
@@ -94,7 +99,7 @@ func (ib *inbox) accept(ctx context.Context, to *member, e *cot.Event) {
 		return
 	}
 	ib.table.set(key, *in)
-	ib.election.markHandled(key)
+	ib.election.markHandled(key, true)
 }
 
 func shareOf(offer *cot.Event) *share {

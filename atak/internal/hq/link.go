@@ -25,9 +25,15 @@ type link struct {
 	party
 	out   chan cot.Event
 	close context.CancelFunc
-	ready atomic.Bool // the server has answered a ping that followed the member's announcement
+	wake  func()       // called for the first two pongs, and at the end
+	pongs atomic.Int64 // the first shows that the server has the member's announcement
+	clock atomic.Int64 // the server's time in the last pong, in Unix milliseconds
 	ended atomic.Bool
+
+	caughtUp bool // the events from before this connection are handled; only the loop uses it
 }
+
+func (l *link) serverTime() time.Time { return time.UnixMilli(l.clock.Load()) }
 
 // send queues an event, and reports whether there was space.
 func (l *link) send(e cot.Event) bool {
@@ -41,6 +47,7 @@ func (l *link) send(e cot.Event) bool {
 
 // run announces the member, and exchanges events until the connection fails or ctx ends.
 func (l *link) run(ctx context.Context, c Config, hello cot.Event, hear func(cot.Event)) {
+	defer l.wake()
 	defer l.ended.Store(true)
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -68,7 +75,11 @@ func (l *link) run(ctx context.Context, c Config, hello cot.Event, hear func(cot
 		switch e, _, err := stream.Parse(m); {
 		case err != nil, c.IsTagged(&e), stream.IsPosition(&e): // the feed's own connection gets the broadcasts too
 		case e.Type == stream.TypePong:
-			l.ready.Store(true)
+			l.clock.Store(e.Time.UnixMilli())
+			l.pongs.Add(1)
+			if l.pongs.Load() <= 2 {
+				l.wake()
+			}
 		default:
 			hear(e)
 		}

@@ -30,6 +30,7 @@ type loop struct {
 	outbox   *outbox
 	inbox    *inbox
 	objects  *objects
+	catchUp  *catchUp
 	room     roomQueue
 
 	workers   *sync.WaitGroup
@@ -39,17 +40,18 @@ type loop struct {
 	nextScan  time.Time
 }
 
-// A memberEvent has arrived on a member's connection.
+// A memberEvent has arrived on a member's connection, or was found in the server's archive.
 type memberEvent struct {
 	cot.Event
-	to *member
+	to       *member
+	archived bool
 }
 
 func newLoop(c Config, p *ports, host Host) *loop {
 	store := host.Store()
 	l := &loop{
 		Config: c, ports: p, host: host, contacts: openContacts(store), election: newElection(host.Self()), objects: &objects{host: host, losses: c.Losses},
-		workers: new(sync.WaitGroup), finished: make(chan func(), 2), addressed: make(chan memberEvent),
+		workers: new(sync.WaitGroup), finished: make(chan func(), 3), addressed: make(chan memberEvent),
 	}
 	files, received := newFileServer(c, store), table[incoming]{store, "hq/incoming"}
 	l.members = &members{host: host, table: table[enrolment]{store, "hq/members"}, contacts: l.contacts, election: l.election, toServer: p.toServer}
@@ -61,6 +63,11 @@ func newLoop(c Config, p *ports, host Host) *loop {
 		host: host, members: l.members, contacts: l.contacts, election: l.election, files: files, downloads: &worker{group: l.workers, finished: l.finished},
 		losses: c.Losses, table: received, pending: received.all(),
 	}
+	l.catchUp = &catchUp{
+		members: l.members, election: l.election, server: files, worker: &worker{group: l.workers, finished: l.finished},
+		losses: c.Losses, isTagged: c.IsTagged, table: table[map[string]time.Time]{store, "hq/covered"},
+	}
+	l.catchUp.covered, _ = l.catchUp.table.get(coveredRecord)
 	return l
 }
 
@@ -82,13 +89,18 @@ func (l *loop) run(ctx context.Context) {
 	defer l.workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	l.step(ctx)
+	stepped := time.Now()
+	timer := time.NewTimer(stepPause)
+	defer timer.Stop()
 	for !l.host.Ended() {
 		select {
-		case <-tick.C:
+		case <-timer.C:
 			l.step(ctx)
+			stepped = time.Now()
+			timer.Reset(max(stepPause, time.Until(l.nextStep())))
+			continue
+		case <-l.woken:
 		case e := <-l.heard:
 			l.followConnection()
 			l.hearBroadcast(ctx, &e)
@@ -102,9 +114,12 @@ func (l *loop) run(ctx context.Context) {
 			l.messageChanged(ctx, id)
 		case done := <-l.finished:
 			done()
+		case <-l.host.Done():
+			return
 		case <-ctx.Done():
 			return
 		}
+		timer.Reset(stepPause - time.Since(stepped))
 	}
 }
 
@@ -146,11 +161,13 @@ func (l *loop) hearBroadcast(ctx context.Context, e *cot.Event) {
 func (l *loop) hearAddressed(ctx context.Context, e memberEvent) {
 	switch e.Type {
 	case typeChat, typeOffer:
-		l.inbox.accept(ctx, e.to, &e.Event)
+		l.inbox.accept(ctx, e)
 	case typeDelivered, typeRead, typeAck:
 		r := receiptOf(&e.Event)
 		known := l.outbox.confirm(ctx, r)
-		if !known {
+		if known {
+			l.election.markHandled(eventKey(&e.Event, e.to.UID), true)
+		} else {
 			l.election.passOn(r)
 		}
 	default:
@@ -175,23 +192,39 @@ func (l *loop) messageChanged(ctx context.Context, id string) {
 	}
 }
 
-// step does the work of one second.
+// step does the work that is due.
 func (l *loop) step(ctx context.Context) {
 	l.followConnection()
+	l.members.sent = false
+	regrouped := l.regrouped.Swap(false)
+	if regrouped {
+		l.members.refreshed = time.Time{}
+	}
 	if err := l.members.refresh(ctx); err != nil {
 		return
 	}
 	l.scan(ctx)
 	l.elect(ctx)
 	l.represent(ctx)
+	for _, e := range l.catchUp.step(ctx) {
+		l.hearAddressed(ctx, e)
+	}
 	l.room.flush(l.election)
 	l.outbox.step(ctx)
 	l.inbox.step(ctx)
 	l.objects.step(ctx)
-	if e, due := l.election.beacon(); due {
+	l.sendBeacon()
+	l.publishStatus()
+}
+
+func (l *loop) sendBeacon() {
+	if l.current == nil {
+		return // its news wait for the next connection
+	}
+	e, due := l.election.beacon()
+	if due {
 		l.toServer(e)
 	}
-	l.publishStatus()
 }
 
 // scan reads the history at the start, periodically, and after a change was missed.
@@ -257,13 +290,13 @@ func (l *loop) represent(ctx context.Context) {
 
 func (l *loop) connect(ctx context.Context, m *member) {
 	linkCtx, stop := context.WithCancel(ctx)
-	conn := &link{party: m.party(), out: make(chan cot.Event, 2*sendBurst), close: stop}
+	conn := &link{party: m.party(), out: make(chan cot.Event, 2*sendBurst), close: stop, wake: l.wake}
 	m.link, m.dialed = conn, time.Now()
 	hello := l.members.presence(m)
 	l.workers.Go(func() {
 		conn.run(linkCtx, l.Config, hello, func(e cot.Event) {
 			select {
-			case l.addressed <- memberEvent{e, m}:
+			case l.addressed <- memberEvent{Event: e, to: m}:
 			case <-ctx.Done():
 			}
 		})
@@ -294,6 +327,8 @@ func (l *loop) publishStatus() {
 		s.Fault = fmt.Sprintf("the connections of %d users have failed; the server must allow several connections with one certificate", refused)
 	case s.Waiting > 0 && (l.outbox.uploads.failing || l.inbox.downloads.failing):
 		s.Fault = "files wait: check that " + l.FilesAddress + " is the server's HTTPS port, and that this node has disk space"
+	case l.catchUp.worker.failing:
+		s.Fault = "messages from an outage may wait in the server's archive: check that " + l.FilesAddress + " is its HTTPS port"
 	}
 	l.status.Store(&s)
 }

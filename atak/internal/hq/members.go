@@ -49,7 +49,9 @@ type member struct {
 
 func (m *member) party() party    { return party{m.UID, m.callsign} }
 func (m *member) subject() string { return digest(m.UID) }
-func (m *member) online() bool    { return m.link != nil && m.link.ready.Load() && !m.link.ended.Load() }
+func (m *member) online() bool {
+	return m.link != nil && m.link.pongs.Load() > 0 && !m.link.ended.Load()
+}
 
 func (m *member) disconnect() {
 	if m.link != nil {
@@ -68,6 +70,7 @@ type members struct {
 	byUID     map[string]*member
 	excess    int // members beyond maxMembers
 	refreshed time.Time
+	sent      bool // send was used since the last step began
 }
 
 // refresh applies the current policies, unless it has just done so.
@@ -180,6 +183,7 @@ func (ms *members) send(m *member, e cot.Event) bool {
 	if allowed, _ := ms.host.Allows(m.UID); !allowed {
 		return false
 	}
+	ms.sent = true
 	if m.link != nil {
 		return m.link.send(e)
 	}

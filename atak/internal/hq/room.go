@@ -59,7 +59,7 @@ func (q *roomQueue) flush(el *election) {
 		case holds:
 			b.Forward()
 			if !b.Track && b.Key != "" {
-				el.markHandled(b.Key)
+				el.markHandled(b.Key, false)
 			}
 		case !standby || time.Since(b.standby) < standbyTime:
 			left = append(left, b)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,7 @@ type fakeNode struct {
 	tables   map[string]map[string]string
 	log      []string
 	noFiles  bool
+	wakeUps  atomic.Int64
 }
 
 func (n *fakeNode) lock() func() {
@@ -50,9 +52,14 @@ func (n *fakeNode) lock() func() {
 	return n.mu.Unlock
 }
 
-func (n *fakeNode) Self() string { return n.name }
-func (n *fakeNode) Ended() bool  { return false }
-func (n *fakeNode) Store() Store { return n }
+func (n *fakeNode) Self() string          { return n.name }
+func (n *fakeNode) Done() <-chan struct{} { return nil }
+func (n *fakeNode) Store() Store          { return n }
+
+func (n *fakeNode) Ended() bool {
+	n.wakeUps.Add(1) // the loop asks before each wait
+	return false
+}
 
 func (n *fakeNode) Get(table, key string) string { return n.All(table)[key] }
 
@@ -193,6 +200,8 @@ func (n *fakeNode) dialFiles(context.Context) (net.Conn, error) {
 	return near, nil
 }
 
+func isTagged(e *cot.Event) bool { return e.Find("tag") != nil }
+
 // start runs a new Gateway on the node's stored state.
 func (n *fakeNode) start(t *testing.T) {
 	tag := func(e cot.Event) cot.Event {
@@ -202,7 +211,7 @@ func (n *fakeNode) start(t *testing.T) {
 	g := New(Config{
 		Open: func(context.Context) (Host, error) { return n, nil }, Room: func(context.Context) string { return "room" },
 		Dial: func(context.Context) (net.Conn, error) { return dial(n.server), nil }, DialFiles: n.dialFiles, FilesAddress: "server.test:8443",
-		Tag: tag, IsTagged: func(e *cot.Event) bool { return e.Find("tag") != nil }, Losses: new(stream.Losses),
+		Tag: tag, IsTagged: isTagged, Losses: new(stream.Losses),
 	})
 	n.Gateway = g
 	ctx, cancel := context.WithCancel(t.Context())
