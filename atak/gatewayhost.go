@@ -3,6 +3,7 @@ package atak
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"slices"
@@ -254,7 +255,18 @@ func (h *gatewayHost) withUser(ctx context.Context, uid string, send func(Conver
 }
 
 func (h *gatewayHost) SendText(ctx context.Context, member, text, once string) (string, error) {
-	return h.withUser(ctx, member, func(in ConversationID) (MessageID, error) { return h.user.SendText(ctx, in, text, once) })
+	return h.withUser(ctx, member, func(in ConversationID) (MessageID, error) { return forwardText(ctx, h.user, in, text, once) })
+}
+
+// forwardText sends a text with an id made from its idempotency key. All gateways have the same key
+// for one message of the server, so a member's node can discard the second copy.
+func forwardText(ctx context.Context, u User, in ConversationID, text, once string) (MessageID, error) {
+	carrier, ok := u.(idCarrier)
+	if !ok {
+		return u.SendText(ctx, in, text, once)
+	}
+	id := sha256.Sum256([]byte(once))
+	return carrier.SendTextAs(ctx, in, text, once, string(id[:8]))
 }
 
 func (h *gatewayHost) SendFile(ctx context.Context, member, name, hash, once string, r io.Reader) (string, error) {

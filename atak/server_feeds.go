@@ -407,7 +407,11 @@ func (gu *feedGroup) Share(ctx context.Context, e cot.Event) error {
 // idempotency key.
 func (gu *feedGroup) Say(ctx context.Context, text, once string) error {
 	us, g, err := gu.find(ctx)
-	if err == nil {
+	switch {
+	case err != nil:
+	case gu.gateway.Load() != nil:
+		_, err = forwardText(ctx, us.user, g.In, text, once)
+	default:
 		_, err = us.user.SendText(ctx, g.In, text, once)
 	}
 	return err

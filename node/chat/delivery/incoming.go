@@ -152,7 +152,7 @@ func (ic *incoming) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m 
 	r.OldKey = ic.oldKeys.oldKey(m)
 	r.Unverified = o.unverified
 	ic.rules.capLifetime(r, m.User)
-	if ic.recalls.recalledBefore(m) || ic.marks.Deleted(r.To(), r.Name()) {
+	if ic.recalls.recalledBefore(m) || ic.marks.Deleted(r.To(), r.Name()) || ic.repeatsGateway(r, o.visible) {
 		ic.hist.Writer.Checkpoint() // the vault's files still have the chain key that opens it
 		return nil
 	}

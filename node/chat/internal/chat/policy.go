@@ -24,6 +24,8 @@ type Policy struct {
 	NoReadReceipts string
 	// NoATAK: the user may not use a TAK client, and appears on no TAK client's map.
 	NoATAK string
+	// TAKGateways lists, with commas, the IDs of the users who connect the user to a TAK server.
+	TAKGateways string
 	// KeepDays is the most days for which the user's saved files are kept; 0: no limit.
 	KeepDays int
 	// KeepTracks is how long other users keep the track of this user's live positions.
