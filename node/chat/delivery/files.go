@@ -145,6 +145,7 @@ func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 		o.done = append(o.done, ev)
 		return
 	}
+	fs.watchBlob(o.T, ev.ID, b, d.Root)
 	switch r := fs.announcer(b, d.Root); {
 	case r != nil && r.Out && !r.Synced:
 		o.done = append(o.done, ev)
@@ -391,6 +392,8 @@ type Files struct {
 	screens    *screens
 	followers  followers
 	reviews    reviews
+
+	withdrawals withdrawals
 
 	blobs    map[blob.Root][]bundle.ID                                 // blob bundles that arrived, by root
 	checking map[chat.MessageID]blob.Root                              // files that are being checked

@@ -25,6 +25,7 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 	return drawer.New(own, u.Parts, u.Rooms, shelf, drawer.Rows{
 		Hidden: u.Marks.Hides,
 		Recall: outbox.Recall,
+		Stop:   files.stopTransfer,
 		File:   func(r *history.Record) chat.File { f, _ := files.FileView(r); return f },
 		May: func(in identity.Conversation) error {
 			if err := rules.MayShare(chat.TypeSaved); err != nil {

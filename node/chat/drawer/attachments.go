@@ -131,6 +131,10 @@ func (d *Drawers) endAttachment(ctx context.Context, r, item *history.Record, li
 	case r.File != nil && !awaitsItem && r.WrittenHere() && d.rows.May(r.To()) == nil: // earlier releases keep it until it is deleted
 		*budget--
 		return d.rows.Send(ctx, r.To(), d.shelf.PlanDeletion(r), nil)
+	case r.File != nil && !awaitsItem && !r.WrittenHere() && !item.Gone && len(item.Item.Body) == 0: // not on expiry, which this node's clock decides
+		if err := d.rows.Stop(ctx, r); err != nil {
+			return err
+		}
 	}
 	return d.shelf.Shred(ctx, []*history.Record{r})
 }

@@ -69,6 +69,8 @@ type Rows struct {
 	Send func(context.Context, identity.Conversation, items.Plan, *history.FileRecord) error
 	// Recall deletes a message of this device for everyone.
 	Recall func(context.Context, *history.Record) error
+	// Stop ends the transfer of a received attachment's file on all nodes.
+	Stop func(context.Context, *history.Record) error
 }
 
 // Drawers manages the saved files of all of one user's conversations. The session's lock guards it.
