@@ -219,6 +219,7 @@ var sayEN = map[string]template{
 	"state_carried":          all("Another node has taken a copy and carries it on."),
 	"state_at_core":          all("The core has a copy."),
 	"state_at_node":          all("A node that serves the recipient has it; the recipient has not opened it yet."),
+	"state_at_gateway":       all("The gateway has it; its recipient at the TAK server has not confirmed it."),
 	"state_unfetched":        all("The node of the recipient has it; their phone has not confirmed it."),
 	"state_delivered":        all("The recipient has it."),
 	"state_read":             all("The recipient has read it."),

@@ -140,6 +140,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 			return chat.Reason{Code: "not_opened", Text: "the node of " + name + " has it; " + name + " has not opened it yet", Hint: "nothing to do: it opens when " + name + " logs in"}
 		}
 	}
+	if vw.onlyAtGateway(m) {
+		return chat.Reason{Code: "at_gateway", Text: "the gateway has it; its recipient at the TAK server has not confirmed it", Hint: "the gateway tells you if it gives up"}
+	}
 	if r.Weak && m.State != chat.StateRecalled {
 		return chat.Reason{Code: "weak_keys", Text: "it was encrypted with a long-lived key, because no newer one of " + name + " was known", Hint: "nothing to do; later messages use newer keys"}
 	}

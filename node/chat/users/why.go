@@ -96,6 +96,9 @@ func (vw *views) whySent(ctx context.Context, w *chat.Why, r *history.Record) {
 	if m.State == chat.StateDelivered && !m.Fetched {
 		w.Summary = told("state_unfetched")
 	}
+	if m.Reason.Code == "at_gateway" {
+		w.Summary = told("state_at_gateway")
+	}
 	if m.Reason.Code == "catching_up" { // it waits, but not for keys
 		w.Summary, w.Next = told("catching_up"), told("catching_up_next")
 	}

@@ -267,6 +267,8 @@ func stateText(m wire.Message) string {
 	switch {
 	case !m.Outgoing || m.State != "delivered":
 		return s
+	case m.ReasonCode == "at_gateway":
+		return "at the gateway, not confirmed"
 	case m.Fetched:
 		return s + ", on their phone"
 	}
