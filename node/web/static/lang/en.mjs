@@ -338,6 +338,8 @@ export default {
   'hint.file_damaged': 'That part is fetched again if another node has it; otherwise the file has to be sent again.',
   'reason.file_lost': 'The file has failed: part of it is damaged on the node of {name}, which found no other copy.',
   'hint.file_lost': 'The file has to be sent again.',
+  'reason.at_gateway': 'The gateway has it; its recipient at the TAK server has not confirmed it.',
+  'hint.at_gateway': 'The gateway tells you if it gives up.',
   'reason.weak_keys': 'It was encrypted with a long-lived key, because no newer one of {name} was known.',
   'hint.weak_keys': 'Nothing needs to be done; later messages use newer keys.',
   'reason.expired': 'It expired before it reached {name}.',

@@ -133,6 +133,7 @@ export default {
   'why.state_at_core': 'The core has a copy.',
   'why.state_at_node': 'A node that serves the recipient has it; the recipient has not opened it yet.',
   'why.state_delivered': 'The recipient has it.',
+  'why.state_at_gateway': 'The gateway has it; its recipient at the TAK server has not confirmed it.',
   'why.state_unfetched': 'The node of the recipient has it; their phone has not confirmed it.',
   'why.state_read': 'The recipient has read it.',
   'why.state_expired': 'The message expired before it was delivered; its content was erased.',
