@@ -3,6 +3,10 @@ package feeds
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -143,6 +147,7 @@ func TestHeadquarters(t *testing.T) {
 	t.Log("to headquarters, across a broken link and a power cut")
 	u.until(u.bravo, "", "no TAK server", "atak", "disconnect")
 	u.gets(u.hq, "t-x-d-d", alice)
+	u.tellAlice(alice, "order-2", "sent during the outage")
 	u.must(u.alice.Chat(command, "report-1", "bridge is open"))
 	must(u.alice.Share(u.ctx, "overlay.zip", overlay, contact))
 	u.gets(u.alice, "waits for a link")
@@ -155,12 +160,16 @@ func TestHeadquarters(t *testing.T) {
 	id := report.Find("__chat").Attr("messageId")
 	u.count(u.alice, 0, "report-1")
 	u.count(u.alice, 0, "b-f-t-a")
+	u.asUser(u.alpha, "login", "alice")
+	u.until(u.alpha, "", "bridge is open  [at the gateway, not confirmed", "inbox", "list", "mast")
 	for _, receipt := range []string{"b-t-f-d", "b-t-f-r"} {
 		u.toAlice(id, receipt)
 		u.gets(u.alice, receipt, "report-1")
 	}
 	u.fetches(u.hq, "overlay.zip", overlay)
 	u.gets(u.alice, "b-f-t-a", `success="true"`)
+	u.gets(u.alice, ">sent during the outage<")
+	u.gets(u.hq, "b-t-f-d", "order-2")
 
 	t.Log("a second gateway")
 	u.asUser(u.alpha, "atak", "connect", "tower", u.pkg, "--room", "Camp")
@@ -179,11 +188,44 @@ func TestHeadquarters(t *testing.T) {
 	u.until(u.bravo, "", "0 of 0", "atak", "server")
 	u.must(u.alice.Chat(command, "report-2", "secret"))
 	u.gets(u.alice, "Your message was not sent")
+	u.count(u.alice, 1, `filename="route.zip`)
 	u.count(u.alice, 1, "direct one")
 	u.count(u.alice, 1, "in one")
 	u.count(u.hq, 1, "out one")
 	u.count(u.carol, 0, contact)
 	for _, private := range []string{"in one", "secret", "carol", `lat="33`} {
 		u.count(u.hq, 0, private)
+	}
+}
+
+// blobBytes returns the size of the encrypted files that a node has.
+func (u *unit) blobBytes(b *scenario.Box) (total int) {
+	u.must(filepath.WalkDir(b.Dir, func(path string, _ fs.DirEntry, _ error) error {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() && strings.Contains(path, "/blobs/") { // the node may remove files meanwhile
+			total += int(info.Size())
+		}
+		return nil
+	}))
+	return total
+}
+
+func TestHeadquartersPackageHasOneBody(t *testing.T) {
+	u := newUnit(t)
+	u.until(u.alpha, scenario.AdminPassword, "", "policy", "set", "scouts", "--admin-password-file", "-", "--new", "--member", "alice", "--member", "carol", "--tak-gateway", "mast")
+	u.asUser(u.bravo, "atak", "connect", "mast", u.pkg)
+	for _, name := range []string{"alice", "carol"} {
+		u.gets(u.hq, `callsign="`+name+`"`, "endpoint")
+	}
+	noise := make([]byte, 1<<20)
+	rand.Read(noise)
+	data := zipOf(map[string]string{"map.bin": string(noise)})
+	hash := must(u.hq.Share(u.ctx, "map.zip", data, "alice"))
+	u.must(u.hq.Offer(takclient.Upload{Name: "map.zip", Hash: hash, Size: len(data)}, "carol"))
+	u.fetches(u.alice, "map.zip", data)
+	u.fetches(u.carol, "map.zip", data)
+	for _, b := range []*scenario.Box{u.alpha, u.bravo} {
+		if got := u.blobBytes(b) / len(noise); got != 1 {
+			t.Errorf("%s has %d bodies of the package, want 1", b.Name, got)
+		}
 	}
 }
