@@ -36,6 +36,7 @@ type unit struct {
 	*camp
 	pkg              string
 	hq, alice, carol *takclient.Client
+	steps            float64 // how often hq has moved
 }
 
 func newUnit(t *testing.T) *unit {
@@ -78,7 +79,8 @@ func (u *unit) gets(c *takclient.Client, parts ...string) takclient.Received {
 		}
 		if time.Now().After(next) {
 			next = time.Now().Add(2 * time.Second)
-			u.must(u.hq.Position(50, 8))
+			u.steps++
+			u.must(u.hq.Position(50, 8+u.steps/1000)) // an unchanged track enters the mesh only every 40 seconds
 			u.must(u.alice.Position(48, 11))
 			u.must(u.carol.Position(33, 11))
 		}
@@ -147,7 +149,6 @@ func TestHeadquarters(t *testing.T) {
 	t.Log("to headquarters, across a broken link and a power cut")
 	u.until(u.bravo, "", "no TAK server", "atak", "disconnect")
 	u.gets(u.hq, "t-x-d-d", alice)
-	u.tellAlice(alice, "order-2", "sent during the outage")
 	u.must(u.alice.Chat(command, "report-1", "bridge is open"))
 	must(u.alice.Share(u.ctx, "overlay.zip", overlay, contact))
 	u.gets(u.alice, "waits for a link")
@@ -168,8 +169,6 @@ func TestHeadquarters(t *testing.T) {
 	}
 	u.fetches(u.hq, "overlay.zip", overlay)
 	u.gets(u.alice, "b-f-t-a", `success="true"`)
-	u.gets(u.alice, ">sent during the outage<")
-	u.gets(u.hq, "b-t-f-d", "order-2")
 
 	t.Log("a second gateway")
 	u.asUser(u.alpha, "atak", "connect", "tower", u.pkg, "--room", "Camp")
@@ -209,7 +208,7 @@ func (u *unit) blobBytes(b *scenario.Box) (total int) {
 	return total
 }
 
-func TestHeadquartersPackageHasOneBody(t *testing.T) {
+func TestHeadquartersPackageHasOneBodyAndAnOutageLosesNoText(t *testing.T) {
 	u := newUnit(t)
 	u.until(u.alpha, scenario.AdminPassword, "", "policy", "set", "scouts", "--admin-password-file", "-", "--new", "--member", "alice", "--member", "carol", "--tak-gateway", "mast")
 	u.asUser(u.bravo, "atak", "connect", "mast", u.pkg)
@@ -228,4 +227,12 @@ func TestHeadquartersPackageHasOneBody(t *testing.T) {
 			t.Errorf("%s has %d bodies of the package, want 1", b.Name, got)
 		}
 	}
+
+	alice := u.gets(u.hq, `callsign="alice"`, "endpoint").UID
+	u.bravo.Kill()
+	u.gets(u.hq, "t-x-d-d", alice)
+	u.tellAlice(alice, "order", "sent during the outage")
+	u.must(u.bravo.Up(u.ctx))
+	u.gets(u.alice, ">sent during the outage<")
+	u.gets(u.hq, "b-t-f-d", `messageId="order"`)
 }
