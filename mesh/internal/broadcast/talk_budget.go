@@ -139,9 +139,11 @@ func (e *Engine) dueBesideLive(j *job) Time {
 }
 
 // yieldToLive gives the classes below positions half of the airtime that speech and calls leave.
-// The nodes that send files share it.
+// The nodes that send files share it. Where one of their frames would delay speech by most of a
+// packet, and each repair again, they get only bulkFloor.
 func (e *Engine) yieldToLive(now Time) {
-	plan, taken := e.planSpeech(), e.CallShare(now)
+	plan, calls := e.planSpeech(), e.CallShare(now)
+	taken := calls
 	until, senders := now+2*plan.period+time.Second, 1
 	if taken > 0 {
 		until = now + callExpiry
@@ -156,6 +158,9 @@ func (e *Engine) yieldToLive(now Time) {
 		if now < max(n.busy[Large], n.busy[File]) {
 			senders++
 		}
+	}
+	if taken > calls && e.meter.air(e.frameSize()) > speechInterval*2/3 {
+		taken = maxShare
 	}
 	if taken > 0 {
 		e.Yield(until, e.meter.rate*int64(max((maxShare-taken)/2, bulkFloor))/100/int64(senders))

@@ -224,7 +224,8 @@ func (e *Engine) talkIdle() bool {
 	return len(t.waiting)+len(t.kept)+len(t.direct)+len(t.acks)+t.tails == 0 && e.requestsDue() == never
 }
 
-// fillStream adds repairs, then new pieces, then copies of the last frame's pieces.
+// fillStream adds repairs, then new pieces, then copies of the last frame's pieces. Where speech
+// leaves room, a repair is copied too, because a second request would come too late.
 func (e *Engine) fillStream(now Time, b *builder, plan speechPlan) {
 	t := &e.talk
 	earlier := len(t.kept)
@@ -244,9 +245,9 @@ func (e *Engine) fillStream(now Time, b *builder, plan speechPlan) {
 	}
 	for _, p := range t.kept[:earlier] {
 		if p.copy {
-			p.copy = false
 			b.add(p.record())
 		}
+		p.copy = p.resent == now && p.marks&markSpeech != 0 && plan.share <= speechLimit/2
 	}
 	switch {
 	case len(t.kept) > earlier:
