@@ -20,7 +20,7 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 		return ix
 	})
 	u := &Session{Owner: own, base: base{own, stored.Hist.Writer, stored.Hist, stored.Stamps}, pins: s.pins, banner: s.banner, index: ix}
-	u.urgent = urgentWork{waiting: s.inbox.hasUrgent, do: func(ctx context.Context) { s.dispatch(ctx, s.inbox.take()) }}
+	u.urgent = &urgentWork{waiting: s.inbox.hasUrgent, do: func(ctx context.Context) { s.dispatch(ctx, s.inbox.take()) }}
 	keys := epochs.Build(own, stored, epochs.Deps{Watched: s.watched, Rooms: func() epochs.Rooms { return u.parts.Rooms }})
 	keys.Epochs.Standing.Table = s.formers
 	u.parts = delivery.Build(own, keys, delivery.Deps{

@@ -55,7 +55,7 @@ type Session struct {
 	pins     *delivery.Pins
 	banner   *banner
 	schedule schedule
-	urgent   urgentWork
+	urgent   *urgentWork // a pointer, so that Session stays comparable
 }
 
 // schedule records when a session's periodic work last ran or is next due, by Clock.Elapsed.
