@@ -37,6 +37,8 @@ func checkTokenChange(state policy.State, base policy.Group, c policy.Config) er
 		return credentials.NotByToken("export or withdraw a policy, or limit its validity")
 	case len(state.Released) > 0:
 		return credentials.NotByToken("sign while a removal from a group awaits an admin with all roles")
+	case c.Switches.MayErase && slices.ContainsFunc(c.Members, func(user identity.UserID) bool { return !state.MayErase(user) }):
+		return credentials.NotByToken("let users erase their node") // the signature approves all members, not only new ones
 	case c.Compliance != old.Compliance || c.ReaderKey != old.ReaderKey:
 		return credentials.NotByToken("name, change or remove the archive user")
 	case !sameTitles(c.Rooms, old.Rooms) || !sameTitles(c.NetworkRooms, old.NetworkRooms) || !sameTitles(c.Clear, old.Clear):
