@@ -67,7 +67,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 && now >= e.pacer.express.Ready(e.expressCost(3*expressSize)) {
 		e.pacer.express.Charge(now, e.expressCost(len(b.buf)))
 	}
-	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (data <= now || now >= e.pressed()) && (now >= e.probe || data <= now && e.seq%pairEvery == 0)
+	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (data <= now || now >= e.pressed()) && (now >= e.probe || data <= now && e.seq%pairEvery == 0 && !e.speechMayBegin())
 	if e.Alerting() && e.timing().frame > slowFrame { // the radio may drop the second frame of a pair
 		e.paired = false
 	}
@@ -140,6 +140,7 @@ func (e *Engine) dataDue(now Time) Time {
 		}
 		ready[class] = e.pacer.ready(class, rivals, yield, 4+4*senders)
 	}
+	ready[File] = max(ready[File], e.floorGap())
 	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
 	backlogged := e.backlogged(now)
 	for _, j := range e.out.jobs {
@@ -209,7 +210,7 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 		rider = Mail
 	}
 	for _, j := range e.out.order(now, now >= e.pacer.own) {
-		if j.ready > now || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
+		if j.ready > now || e.talk.pause.holds(now, j.Queue) || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
 			continue
 		}
 		before := len(b.buf)

@@ -1,6 +1,9 @@
 package broadcast
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// One packet of push-to-talk, with the headers of all layers above the frame.
@@ -12,6 +15,8 @@ const (
 	bulkFloor   = 4  // per cent that the classes below positions keep beside speech and calls
 
 	receiptBytes = 400
+
+	maxFilePause = 20 * time.Second // of unbroken talk, after which files get bulkFloor again
 
 	callReport = 3 * time.Second // between two statements of a node's share for calls
 	callExpiry = 8 * time.Second
@@ -131,6 +136,9 @@ func (e *Engine) CallShare(now Time) int {
 // dueBesideLive is when a job causes a frame. During speech and calls each node delays its receipts
 // by a random time. Otherwise those of all readers would reach the radios together, ahead of speech.
 func (e *Engine) dueBesideLive(j *job) Time {
+	if e.talk.pause.holds(j.due, j.Queue) {
+		return e.talk.pause.end()
+	}
 	if j.Queue != Receipt || j.due >= e.pacer.call {
 		return j.due
 	}
@@ -139,8 +147,7 @@ func (e *Engine) dueBesideLive(j *job) Time {
 }
 
 // yieldToLive gives the classes below positions half of the airtime that speech and calls leave.
-// The nodes that send files share it. Where one of their frames would delay speech by most of a
-// packet, and each repair again, they get only bulkFloor.
+// The nodes that send files share it. Where their frames would delay speech, they get only bulkFloor.
 func (e *Engine) yieldToLive(now Time) {
 	plan, calls := e.planSpeech(), e.CallShare(now)
 	taken := calls
@@ -159,10 +166,51 @@ func (e *Engine) yieldToLive(now Time) {
 			senders++
 		}
 	}
-	if taken > calls && e.meter.air(e.frameSize()) > speechInterval*2/3 {
+	if taken > calls && e.frameDelaysSpeech() {
 		taken = maxShare
 	}
 	if taken > 0 {
 		e.Yield(until, e.meter.rate*int64(max((maxShare-taken)/2, bulkFloor))/100/int64(senders))
 	}
+}
+
+// frameDelaysSpeech reports whether a full frame delays speech by most of a packet, and each
+// repair by as much again.
+func (e *Engine) frameDelaysSpeech() bool { return e.meter.air(e.frameSize()) > speechInterval*2/3 }
+
+// A filePause is a period of talk without a break, during which no files are sent.
+type filePause struct{ since, until Time }
+
+func (p filePause) end() Time { return min(p.until, p.since+maxFilePause) }
+
+func (p filePause) holds(at Time, class Class) bool { return class >= File && at < p.end() }
+
+// pauseFiles is called for each piece of talk that is sent or heard. The request for the floor
+// counts too, so that the radios are empty when the first speech follows.
+func (e *Engine) pauseFiles(now Time, marks uint8) {
+	if marks&markState != 0 || !e.frameDelaysSpeech() {
+		return
+	}
+	p := &e.talk.pause
+	if now >= p.until {
+		p.since = now
+	}
+	p.until = now + lateAfter
+}
+
+// speechMayBegin reports whether somebody has push-to-talk open where full frames would delay it.
+func (e *Engine) speechMayBegin() bool {
+	open := slices.ContainsFunc(e.near.all, func(n *neighbour) bool { return len(n.stream.state) > 0 })
+	return open && e.frameDelaysSpeech() && e.planSpeech().share <= speechLimit
+}
+
+// floorGap returns the earliest time for a file's next frame. While speech may begin, the channel
+// must first have been silent for as long as a request for the floor takes. Otherwise that request
+// would compete with each frame of the file, and could lose many times in a row.
+func (e *Engine) floorGap() Time {
+	if !e.speechMayBegin() {
+		return 0
+	}
+	silent := max(e.pacer.leaves+e.pacer.rest, e.meter.arrived)
+	return min(silent+e.meter.air(speechBytes), e.pacer.last+lateAfter)
 }

@@ -85,6 +85,7 @@ func (e *Engine) onPiece(now Time, n *neighbour, r *record) {
 	if !s.begun {
 		s.begun, s.next, s.end = true, r.seq, r.seq
 	}
+	e.pauseFiles(now, r.marks)
 	if s.ahead(r.seq) < 0 {
 		return
 	}

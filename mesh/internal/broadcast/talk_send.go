@@ -77,6 +77,7 @@ type talker struct {
 	tailDue Time
 	spoke   Time // when speech was last sent
 	late    Time // until when no speech is taken
+	pause   filePause
 	status  TalkStatus
 
 	frames, control, states, requests limit.Bucket
@@ -242,6 +243,7 @@ func (e *Engine) fillStream(now Time, b *builder, plan speechPlan) {
 		}
 		t.waiting = slices.Delete(t.waiting, 0, 1)
 		t.sent(now, p, plan)
+		e.pauseFiles(now, p.marks)
 	}
 	for _, p := range t.kept[:earlier] {
 		if p.copy {

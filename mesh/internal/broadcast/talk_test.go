@@ -190,6 +190,26 @@ func TestSpeechIsBehindFlashAndAheadOfFiles(t *testing.T) {
 	}
 }
 
+func TestFilesPauseForSpeechButAreNotStarved(t *testing.T) {
+	for seed := range uint64(8) {
+		w := newWorld(t, radio{nodes: 4, bps: 32_000, loss: .05}, seed)
+		w.talkers(4)
+		sender, speaker := w.all[seed%2], w.all[0]
+		sender.share(200_000)
+		w.run(5 * sec)
+		speaker.speak(2 * sec)
+		before := sender.meter.airtime[File]
+		speaker.speak(15 * sec)
+		if got := sender.meter.airtime[File] - before; got != 0 {
+			t.Errorf("seed %d: the file takes %v during a transmission, want none", seed, got)
+		}
+		speaker.speak(30 * sec)
+		if sender.meter.airtime[File] == before {
+			t.Errorf("seed %d: the file takes no airtime during unbroken talk, want its minimum", seed)
+		}
+	}
+}
+
 func TestSpeechThatWaitsTooLongIsDroppedAndReported(t *testing.T) {
 	w := newWorld(t, radio{nodes: 2, bps: 32_000}, 1)
 	ears, s := w.talkers(2), w.all[0]
