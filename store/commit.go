@@ -16,6 +16,7 @@ import (
 // ends before the disk has been asked, nothing was changed and the error is
 // the context's; after that Commit waits for the outcome.
 func (s *Store) Commit(ctx context.Context, ops ...Op) error {
+	s.AwaitRoom()
 	if err := s.Stage(ctx, ops...); err != nil || len(ops) == 0 {
 		return err
 	}
@@ -24,7 +25,7 @@ func (s *Store) Commit(ctx context.Context, ops ...Op) error {
 
 // Stage is Commit without the wait for the disk. Reads see the changes at once, and they become
 // durable with the next sync, within a minute. A crash that loses them also loses all later
-// changes. Before StartJournal, Stage is the same as Commit.
+// changes. Before StartStaging, Stage is the same as Commit.
 func (s *Store) Stage(ctx context.Context, ops ...Op) error {
 	if len(ops) == 0 {
 		return nil
@@ -41,6 +42,7 @@ func (s *Store) Stage(ctx context.Context, ops ...Op) error {
 // together share one sync of the disk. When ctx ends before the disk has been
 // asked, nothing was changed and every error is the context's.
 func (s *Store) CommitEach(ctx context.Context, txns [][]Op) []error {
+	s.AwaitRoom()
 	errs := s.StageEach(ctx, txns)
 	if !slices.Contains(errs, nil) {
 		return errs
@@ -322,16 +324,17 @@ func (s *Store) writeIndex(t *tx) error {
 
 // removeSegments deletes segments, once neither the index nor the journal refers to them.
 func (s *Store) removeSegments(dead []uint32) {
-	if len(dead) > 0 && s.index.Active() {
-		if err := s.index.Checkpoint(); err != nil {
-			s.o.Log.Warn("store: dead segments stay until the next start", "err", err)
-			return
+	remove := func() {
+		for _, n := range dead {
+			if err := s.log.Remove(n); err != nil { // the next Open tries again
+				s.o.Log.Warn("store: cannot remove a dead segment", "err", err)
+			}
 		}
 	}
-	for _, n := range dead {
-		if err := s.log.Remove(n); err != nil { // the next Open tries again
-			s.o.Log.Warn("store: cannot remove a dead segment", "err", err)
-		}
+	if len(dead) == 0 || !s.index.Active() {
+		remove()
+	} else if err := s.index.AfterCheckpoint(remove); err != nil {
+		s.o.Log.Warn("store: dead segments stay until the next start", "err", err)
 	}
 }
 

@@ -16,16 +16,29 @@ import (
 // yet. While it has entries, releases that would ignore them refuse to open the store.
 const BucketVaultLog = "vault-log"
 
-// StartJournal makes a commit cost one sync, and lets Stage return without any. Close removes
-// the journal again. After a crash, release 3 and earlier refuse the store until this version
-// has opened it.
-func (s *Store) StartJournal() error {
-	return s.group.Submit(context.Background(), &call{do: s.startJournal})
+// StartStaging lets Stage return without a sync. The files keep the format of release 3.
+func (s *Store) StartStaging() error {
+	return s.group.Submit(context.Background(), &call{do: func() error {
+		s.staging = true
+		s.applyStaging()
+		return nil
+	}})
 }
 
-func (s *Store) startJournal() error {
-	if s.index.Active() {
-		return nil
+func (s *Store) applyStaging() {
+	if s.staging && !s.ReadOnly() {
+		s.index.Activate()
+	}
+}
+
+// StartJournal is StartStaging, and also makes a commit cost only one sync. Close removes the
+// journal again. After a crash, release 3 and earlier refuse the store until this version has
+// opened it.
+func (s *Store) StartJournal() error {
+	s.starting.Lock()
+	defer s.starting.Unlock()
+	if err := s.StartStaging(); err != nil || s.Journaling() {
+		return err
 	}
 	if s.ReadOnly() {
 		return fmt.Errorf("store: start the journal: %w", ErrFull)
@@ -39,7 +52,21 @@ func (s *Store) startJournal() error {
 }
 
 // Journaling reports whether StartJournal has succeeded.
-func (s *Store) Journaling() bool { return s.index.Active() }
+func (s *Store) Journaling() bool { return s.index.Started() }
+
+// StageCall orders a write to another file among the store's changes. A later sync runs write
+// when all earlier changes are durable and no later one is, and fails if write does. write must
+// not wait for the store's syncs. Before StartStaging it runs at once.
+func (s *Store) StageCall(write func() error) error {
+	if !s.index.Active() {
+		return write()
+	}
+	return s.index.StageCall(write)
+}
+
+// AwaitRoom waits for the disk if more is staged than one sync writes. It limits the memory of
+// a caller that stages without using Barrier.
+func (s *Store) AwaitRoom() { s.index.AwaitRoom() }
 
 // Require declares that somebody will rely on the changes staged so far. It does not wait.
 func (s *Store) Require() { s.index.Require() }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -26,6 +27,14 @@ func openJournaled(t testing.TB, dir string, o store.Options) *store.Store {
 
 func TestSuiteWithJournal(t *testing.T) {
 	storetest.Run(t, func(t *testing.T, o store.Options) storetest.Store { return openJournaled(t, t.TempDir(), o) })
+}
+
+func TestSuiteWithStaging(t *testing.T) {
+	storetest.Run(t, func(t *testing.T, o store.Options) storetest.Store {
+		s := open(t, t.TempDir(), o)
+		must(t, s.StartStaging())
+		return s
+	})
 }
 
 // A script is a series of transactions. Each adds a bundle, deletes the third before it, and
@@ -65,12 +74,12 @@ func (sc script) prefix(t *testing.T, s *store.Store) int {
 	return done
 }
 
-// play starts the journal after the first transaction, stages every third, and closes s. It
-// returns how many were acknowledged.
+// play starts staging after the first transaction and the journal after the third, stages every
+// third, and closes s. It returns how many were acknowledged.
 func (sc script) play(t *testing.T, s *store.Store) (acknowledged int) {
 	defer s.Close()
 	for i := range sc {
-		if i == 1 && s.StartJournal() != nil {
+		if i == 1 && s.StartStaging() != nil || i == 3 && s.StartJournal() != nil {
 			break
 		}
 		ops := sc.ops(i)
@@ -285,6 +294,38 @@ func TestStagingGoesOnDuringASyncAndSharesTheNext(t *testing.T) {
 	}
 	if got := s.Syncs() - before; got != 2 {
 		t.Errorf("syncs = %d, want 2", got)
+	}
+}
+
+// The transactions fill several records, and leave dead segments behind.
+func TestStageNeverSyncsAndCallsKeepTheirPlace(t *testing.T) {
+	for name, start := range map[string]func(*store.Store) error{"journal": (*store.Store).StartJournal, "no journal": (*store.Store).StartStaging} {
+		t.Run(name, func(t *testing.T) {
+			const callAfter = 20
+			sc, dir, d := newScript(t, slices.Repeat([]int{60 << 10}, 30)...), t.TempDir(), storetest.NewDisk()
+			s := open(t, dir, store.Options{FS: d, SegmentBytes: 1 << 20})
+			must(t, start(s))
+			before := s.Syncs()
+			for i := range sc {
+				if i == callAfter {
+					must(t, s.StageCall(func() error { return storetest.ErrPower }))
+				}
+				must(t, s.Stage(t.Context(), append(sc.ops(i), store.PutKV{Bucket: "ballast", Key: fmt.Sprint(i), Value: make([]byte, store.MaxValue)})...))
+			}
+			if got, syncs := sc.prefix(t, s), s.Syncs()-before; got != len(sc) || syncs != 0 {
+				t.Errorf("got %d transactions after %d syncs, want %d after none", got, syncs, len(sc))
+			}
+			s.AwaitRoom()
+			if err := s.Failing(); !errors.Is(err, storetest.ErrPower) {
+				t.Errorf("after the wait for room: got %v, want the call's error", err)
+			}
+			must(t, s.Close())
+			s = open(t, dir, store.Options{FS: d.PowerCut(rand.New(rand.NewPCG(1, 1)))})
+			defer s.Close()
+			if got := sc.prefix(t, s); got != callAfter {
+				t.Errorf("transactions = %d, want the %d before the call", got, callAfter)
+			}
+		})
 	}
 }
 

@@ -99,6 +99,7 @@ func (s *Store) resume() error {
 	if err != nil {
 		return fmt.Errorf("store: resume: %w", translate(err))
 	}
+	s.applyStaging()
 	return nil
 }
 

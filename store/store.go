@@ -131,16 +131,18 @@ func (o Options) withDefaults() Options {
 
 // A Store is an open store. All its methods may be called from any goroutine.
 type Store struct {
-	dir   string
-	o     Options
-	kv    *kv.DB
-	index *journal.DB // kv, with the changes that have not reached it yet
-	log   *segment.Log
-	group group.Group[*call]
-	ended bool // used by the group: Close has begun
-	fresh bool // made on a full disk, and not written yet
-	blobs *Blobs
-	epoch [8]byte
+	dir      string
+	o        Options
+	kv       *kv.DB
+	index    *journal.DB // kv, with the changes that have not reached it yet
+	log      *segment.Log
+	group    group.Group[*call]
+	ended    bool       // used by the group: Close has begun
+	staging  bool       // used by the group: StartStaging was called
+	starting sync.Mutex // keeps Close from overlapping StartJournal
+	fresh    bool       // made on a full disk, and not written yet
+	blobs    *Blobs
+	epoch    [8]byte
 
 	mu      sync.Mutex // guards the rest
 	state   state
@@ -399,6 +401,8 @@ func (s *Store) Close() error {
 	s.closing = true
 	s.mu.Unlock()
 	s.tidied.Wait()
+	s.starting.Lock()
+	defer s.starting.Unlock()
 	err := s.group.Submit(context.Background(), &call{last: true})
 	if errors.Is(err, ErrClosed) {
 		return nil

@@ -24,8 +24,20 @@ func setGeneration(b *kv.Batch, generation uint64, exists byte) {
 }
 
 // Start creates the journal. The small batch b is written in the transaction that makes the
-// index depend on it. There must be no journal yet.
+// index depend on it. There must be no journal yet. After a failure the DB goes on without one.
 func (d *DB) Start(b *kv.Batch) error {
+	var startErr error
+	syncErr := d.syncAndWrite(func() error {
+		startErr = d.start(b)
+		return nil
+	})
+	return errors.Join(syncErr, startErr)
+}
+
+func (d *DB) start(b *kv.Batch) error {
+	if !d.Active() {
+		return errors.New("journal: changes are not staged yet")
+	}
 	if err := d.createFile(); err != nil {
 		return fmt.Errorf("journal: create: %w", errors.Join(err, d.removeFile()))
 	}
@@ -37,7 +49,7 @@ func (d *DB) Start(b *kv.Batch) error {
 	defer d.mu.Unlock()
 	d.generation++
 	d.nextBlock = 0
-	d.active, d.exists = true, true
+	d.started, d.exists = true, true
 	return nil
 }
 
@@ -82,9 +94,6 @@ func (d *DB) removeFile() error {
 	return d.c.FS.SyncDir(filepath.Dir(d.c.Path))
 }
 
-// Checkpoint moves everything that was staged to the index and the segments.
-func (d *DB) Checkpoint() error { return d.syncAndWrite(d.checkpoint) }
-
 func (d *DB) syncAndWrite(do func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,7 +106,7 @@ func (d *DB) syncAndWrite(do func() error) error {
 func (d *DB) checkpoint() error {
 	var b kv.Batch
 	setGeneration(&b, d.generation+1, 1)
-	if err := d.storeLogged(&b); err != nil {
+	if err := d.storeLayer(&d.logged, &b); err != nil {
 		return err
 	}
 	d.generation++
@@ -105,15 +114,15 @@ func (d *DB) checkpoint() error {
 	return nil
 }
 
-// storeLogged writes the payloads to their segments, and then d.logged and last to the index.
-func (d *DB) storeLogged(last *kv.Batch) error {
+// storeLayer writes the payloads to their segments, and then l and last to the index. It empties l.
+func (d *DB) storeLayer(l *layer, last *kv.Batch) error {
 	if !d.c.Index.ReadOnly() {
 		if err := d.c.Segments.Flush(); err != nil {
 			return err
 		}
 	}
 	var b kv.Batch
-	for _, c := range d.logged.changes {
+	for _, c := range l.changes {
 		// Only a recovered journal can exceed one transaction. It stays valid until the last.
 		if !fitsIndex(b.Len()+1, b.Size()+c.cost()) {
 			if err := d.c.Index.Write(&b); err != nil {
@@ -133,7 +142,7 @@ func (d *DB) storeLogged(last *kv.Batch) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.logged = layer{}
+	*l = layer{}
 	return nil
 }
 
@@ -144,18 +153,18 @@ func (d *DB) storeLogged(last *kv.Batch) error {
 // caller flushes the segments before it resumes the index.
 func (d *DB) Stop(b *kv.Batch) error {
 	return d.syncAndWrite(func() error {
+		d.mu.Lock()
+		d.active, d.started = false, false
+		d.mu.Unlock()
 		if !d.exists && b.Len() == 0 {
 			return nil
 		}
 		setGeneration(b, d.generation+1, 0)
-		if err := d.storeLogged(b); err != nil {
+		if err := d.storeLayer(&d.logged, b); err != nil {
 			return err
 		}
 		d.generation++
 		d.exists = false
-		d.mu.Lock()
-		d.active = false
-		d.mu.Unlock()
 		if d.c.Index.ReadOnly() {
 			return nil
 		}
@@ -172,7 +181,8 @@ func (d *DB) Close() {
 	}
 	d.stopTimer()
 	d.closeFile()
-	d.staged, d.syncing, d.logged = record{}, record{}, layer{}
+	d.active = false
+	d.staged, d.queue, d.logged = record{}, nil, layer{}
 	if d.broken == nil && d.durable < d.count {
 		d.broken = kv.ErrClosed
 	}

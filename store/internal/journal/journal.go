@@ -6,7 +6,8 @@
 // the index. After a crash, the changes that remain are therefore a prefix of those staged.
 //
 // The journal exists only between [DB.Start] and [DB.Stop]. At other times the files have the
-// format of release 3, and the caller writes to them directly.
+// format of release 3, and a sync writes straight to the segments and the index. Before
+// [DB.Activate], the caller writes to them itself.
 package journal
 
 import (
@@ -25,7 +26,7 @@ import (
 const (
 	// maxDelay is the longest time that a change stays only in memory.
 	maxDelay = time.Minute
-	// maxStagedPayload is the number of unsynced payload bytes at which Stage waits for a sync.
+	// maxStagedPayload is the number of payload bytes at which Stage begins another record.
 	maxStagedPayload = 4 << 20
 	// maxInline is the most payload bytes in a record. More go straight to their segments,
 	// which costs a second sync but saves writing them twice.
@@ -41,8 +42,8 @@ type Config struct {
 	MakeRoom func() bool // frees space on a full disk, and reports whether it could
 }
 
-// A DB is the index together with the changes that have not reached it yet. Stage, Start, Stop
-// and Checkpoint are for one caller at a time. All other methods are safe for concurrent use.
+// A DB is the index together with the changes that have not reached it yet. Stop must not
+// overlap Stage or Start. Otherwise it is safe for concurrent use.
 type DB struct {
 	c     Config
 	syncs atomic.Uint64
@@ -55,15 +56,18 @@ type DB struct {
 
 	mu       sync.RWMutex
 	idle     sync.Cond // signalled when writing ends
-	active   bool      // between Start and Stop
+	active   bool      // between Activate and Stop
+	started  bool      // between Start and Stop
 	writing  bool
-	staged   record // only in memory
-	syncing  record // being written to the journal; kept for a retry if the disk is full
-	logged   layer  // in the journal, and not in the index
-	count    uint64 // calls of Stage so far
-	taken    uint64 // count when syncing was taken from staged
-	required uint64 // count at the last call of Require
-	durable  uint64 // count up to which a power cut loses nothing
+	staged   record  // only in memory, and still growing
+	queue    []*step // older than staged, oldest first; a step stays until it has succeeded
+	logged   layer   // in the journal, and not in the index
+	count    uint64  // calls of Stage and StageCall so far
+	queued   uint64  // count of the latest step
+	overflow uint64  // count when staged was last full
+	diskFull error   // of the last step, if it found no space
+	required uint64  // count at the last call of Require
+	durable  uint64  // count up to which a power cut loses nothing
 	timer    *time.Timer
 	broken   error
 }
@@ -73,6 +77,20 @@ func New(c Config) *DB {
 	d := &DB{c: c}
 	d.idle.L = &d.mu
 	return d
+}
+
+// Activate makes all later changes go through Stage.
+func (d *DB) Activate() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.active = true
+}
+
+// Started reports whether syncs go to the journal.
+func (d *DB) Started() bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.started
 }
 
 // Active reports whether changes must go through Stage.
@@ -92,8 +110,8 @@ func (d *DB) Failing() error {
 // Syncs returns how often the journal has been synced.
 func (d *DB) Syncs() uint64 { return d.syncs.Load() }
 
-// Stage applies a batch and its payloads in memory, all or nothing. It waits for the disk only
-// if the unsynced changes would exceed one record.
+// Stage applies a batch and its payloads in memory, all or nothing. It never waits for the disk.
+// A full record becomes required, so callers limit their memory with Barrier or AwaitRoom.
 func (d *DB) Stage(b *kv.Batch, payloads []segment.Run) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -104,9 +122,11 @@ func (d *DB) Stage(b *kv.Batch, payloads []segment.Run) error {
 		return fmt.Errorf("journal: batch of %d keys and %d bytes: %w", b.Len(), b.Size(), fault.ErrTooLarge)
 	}
 	if !fitsIndex(len(d.staged.changes)+b.Len(), d.staged.size+b.Size()) || d.staged.payloadBytes() > maxStagedPayload {
-		if err := d.syncTo(d.count); err != nil {
-			return err
+		d.overflow, d.required = d.count, d.count
+		if d.diskFull != nil {
+			return d.diskFull
 		}
+		d.queueStaged()
 	}
 	d.c.Segments.Stage(payloads)
 	d.staged.payloads = append(d.staged.payloads, payloads...)
@@ -133,6 +153,7 @@ func (d *DB) stopTimer() {
 func (d *DB) syncLate() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.stopTimer()
 	_ = d.syncTo(d.count) // on a full disk the timer is set again, and Failing reports other errors
 }
 
@@ -154,30 +175,6 @@ func (d *DB) Barrier() func() error {
 		defer d.mu.Unlock()
 		return d.syncTo(target)
 	}
-}
-
-// syncTo returns when the first target changes are durable. The caller holds mu.
-func (d *DB) syncTo(target uint64) error {
-	for d.durable < target {
-		switch {
-		case d.broken != nil:
-			return d.broken
-		case d.writing:
-			d.idle.Wait()
-			continue
-		case d.taken == d.durable:
-			d.syncing, d.staged = d.staged, record{}
-			d.taken = d.count
-			d.stopTimer()
-		}
-		if err := d.write(d.appendSyncing); err != nil {
-			d.stopTimer()
-			d.armTimer()
-			return err
-		}
-		d.durable = d.taken
-	}
-	return nil
 }
 
 // write runs do as the only writer. The caller holds mu, which is released meanwhile. After any
@@ -205,9 +202,9 @@ func (d *DB) write(do func() error) error {
 	return err
 }
 
-// appendSyncing writes d.syncing to the journal, after a checkpoint if it would not fit.
-func (d *DB) appendSyncing() error {
-	r, logged := d.coalesce()
+// appendRecord writes a record to the journal, after a checkpoint if it would not fit.
+func (d *DB) appendRecord(staged *record) error {
+	r, logged := d.coalesce(staged)
 	if r.payloadBytes() > maxInline {
 		if err := d.c.Segments.Flush(); err != nil {
 			return err
@@ -231,22 +228,22 @@ func (d *DB) appendSyncing() error {
 	d.nextBlock += blocksFor(body)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.logged, d.syncing = logged, record{}
+	d.logged = logged
 	return nil
 }
 
-// coalesce returns the record for d.syncing, and d.logged as it will be with that record. A key
+// coalesce returns what to write for staged, and d.logged as it will be with that record. A key
 // that was set and deleted again is left out, so that short-lived data never reaches the disk.
-func (d *DB) coalesce() (r record, logged layer) {
+func (d *DB) coalesce(staged *record) (r record, logged layer) {
 	index := d.c.Index.View()
 	defer index.Close()
 	inIndex := func(key []byte) bool {
 		_, err := index.Get(key)
 		return !errors.Is(err, kv.ErrNotFound)
 	}
-	r.payloads = d.syncing.payloads
+	r.payloads = staged.payloads
 	logged = d.logged.clone()
-	for _, c := range d.syncing.changes {
+	for _, c := range staged.changes {
 		switch {
 		case !c.deleted || inIndex(c.key):
 			r.put(c)

@@ -37,16 +37,27 @@ func (v View) Close() {
 
 // Get is DB.Get.
 func (v View) Get(key []byte) ([]byte, error) {
-	for _, l := range []*layer{&v.d.staged.layer, &v.d.syncing.layer, &v.d.logged} {
-		switch c := l.get(key); {
-		case c == nil:
-		case c.deleted:
-			return nil, kv.ErrNotFound
-		default:
-			return append([]byte(nil), c.value...), nil
+	switch c := v.d.latest(key); {
+	case c == nil:
+		return v.index.Get(key)
+	case c.deleted:
+		return nil, kv.ErrNotFound
+	default:
+		return append([]byte(nil), c.value...), nil
+	}
+}
+
+// latest returns a key's newest change that the index may lack, or nil.
+func (d *DB) latest(key []byte) *change {
+	if c := d.staged.get(key); c != nil {
+		return c
+	}
+	for _, s := range slices.Backward(d.queue) {
+		if c := s.get(key); c != nil {
+			return c
 		}
 	}
-	return v.index.Get(key)
+	return d.logged.get(key)
 }
 
 // Scan is DB.Scan.
@@ -99,7 +110,12 @@ func (d *DB) scan(r kv.Range, unlock func(), yield func(kv.Pair, error) bool) {
 // changesIn returns a copy of the latest changes within r, in ascending order.
 func (d *DB) changesIn(r kv.Range) []*change {
 	all := layer{changes: slices.Clone(d.logged.within(r))}
-	for _, c := range slices.Concat(d.syncing.within(r), d.staged.within(r)) {
+	for _, s := range d.queue {
+		for _, c := range s.within(r) {
+			all.put(c)
+		}
+	}
+	for _, c := range d.staged.within(r) {
 		all.put(c)
 	}
 	return all.changes
