@@ -124,6 +124,9 @@ func (n *Node) newMember(m *home.Membership) (*member, error) {
 
 // run runs all components until ctx ends or one fails. It calls ready once the node serves requests.
 func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready)) error {
+	if err := n.store.StartStaging(); err != nil {
+		return err
+	}
 	events, notes := n.agent.Events(), n.agent.Events() // subscribe before the agent runs, so that no event is missed
 	n.silence.Attach(n.silenceHooks())
 	outer := ctx

@@ -2,11 +2,14 @@ package mail
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/store"
 )
 
 // This file has the methods with which chat and the mesh agent write to the store's journal
@@ -17,6 +20,18 @@ func (s chatStore) Journaling() bool { return s.store.Journaling() }
 func (s chatStore) Stage(ctx context.Context, ops ...chat.Op) error {
 	return chatError(s.store.Stage(ctx, timelineOps(ops)...))
 }
+
+func (s chatStore) StageCall(write func() error) error {
+	return chatError(s.store.StageCall(func() error {
+		err := write()
+		if errors.Is(err, chat.ErrFull) {
+			return fmt.Errorf("%w: %v", store.ErrFull, err)
+		}
+		return err
+	}))
+}
+
+func (s chatStore) AwaitRoom() { s.store.AwaitRoom() }
 
 func (s chatStore) Require() { s.store.Require() }
 

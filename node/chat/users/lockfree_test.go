@@ -58,7 +58,12 @@ func (h heldVault) Commit() error {
 }
 
 func TestSessionLockIsFreeDuringCallsThatSync(t *testing.T) {
-	p, ctx := newDiskPair(t), t.Context()
+	t.Run("journal", func(t *testing.T) { checkLockIsFree(t, false) })
+	t.Run("trial", func(t *testing.T) { checkLockIsFree(t, true) })
+}
+
+func checkLockIsFree(t *testing.T, onTrial bool) {
+	p, ctx := startDiskPair(t, onTrial), t.Context()
 	alice := p.alice
 	var held sync.Map
 	loggedIn := make(chan struct{})
@@ -102,5 +107,7 @@ func TestSessionLockIsFreeDuringCallsThatSync(t *testing.T) {
 	wasHeld("deletion")
 	wasHeld("vault")
 	alice.svc.Lock(alice.User)
-	wasHeld("vault")
+	if !onTrial { // only a log leaves something to write at the logout
+		wasHeld("vault")
+	}
 }

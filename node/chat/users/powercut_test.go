@@ -39,6 +39,7 @@ type diskNode struct {
 	store   *store.Store
 	agent   *mesh.Shell
 	stop    func()
+	onTrial bool               // the store has no journal
 	adapt   func(*chat.Config) // if set, it changes the configuration at each start
 
 	writesLeft atomic.Int64 // negative once the power has failed
@@ -83,7 +84,10 @@ func (d *diskNode) start(disk *storetest.Disk) {
 		return nil
 	}
 	d.store = must(store.Open(d.dir, store.Options{FS: disk}))
-	must(0, d.store.StartJournal())
+	must(0, d.store.StartStaging())
+	if !d.onTrial {
+		must(0, d.store.StartJournal())
+	}
 	d.agent = mesh.NewShell(mesh.ShellConfig{Self: cfg.Self, Store: must(mail.ForAgent(d.store, time.Time{})), Judge: d, Log: log})
 	post := mail.New(mail.Deps{
 		Agent: d.agent, Chat: func(ev chat.Event) { d.svc.Handle(ev) }, Wake: func() {}, Contact: func(identity.NodeID, bool) {},
@@ -116,10 +120,12 @@ type diskPair struct {
 	keysUsed   map[envelope.Ref]bool // by Alice's accepted messages
 }
 
-func newDiskPair(t *testing.T) *diskPair {
+func newDiskPair(t *testing.T) *diskPair { return startDiskPair(t, false) }
+
+func startDiskPair(t *testing.T, onTrial bool) *diskPair {
 	hosts := users.FakeHosts(t, "Alice", "Bob")
 	node := func(h users.FakeHost) *diskNode {
-		return &diskNode{Accounts: h.Config.Accounts, FakeHost: h, dir: t.TempDir()}
+		return &diskNode{Accounts: h.Config.Accounts, FakeHost: h, dir: t.TempDir(), onTrial: onTrial}
 	}
 	p := &diskPair{t: t, alice: node(hosts[0]), bob: node(hosts[1]), keysUsed: map[envelope.Ref]bool{}}
 	for _, d := range []*diskNode{p.alice, p.bob} {
@@ -232,11 +238,24 @@ func TestPowerCutAtEveryWriteOfAConversation(t *testing.T) {
 	if testing.Short() {
 		stride = 13
 	}
+	cutConversations(t, stride, false)
+}
+
+// Without a journal most writes are pages of the vault, whose own tests cut each of them.
+func TestPowerCutsOfAConversationDuringATrial(t *testing.T) {
+	stride := 7
+	if testing.Short() {
+		stride = 47
+	}
+	cutConversations(t, stride, true)
+}
+
+func cutConversations(t *testing.T, stride int, onTrial bool) {
 	for i, role := range []string{"sender", "recipient"} {
 		for writes, ended := 0, false; !ended; writes += stride {
 			ended = true
 			t.Run(fmt.Sprint(role, " ", writes), func(t *testing.T) {
-				p := newDiskPair(t)
+				p := startDiskPair(t, onTrial)
 				ended = p.cutPower([]*diskNode{p.alice, p.bob}[i], writes)
 			})
 		}

@@ -18,7 +18,7 @@ type stagingAgent interface {
 
 // stagingAgent returns nil unless calls are to be staged.
 func (w *Writer) stagingAgent() stagingAgent {
-	if w.store == nil || !w.store.Journaling() {
+	if w.store == nil {
 		return nil
 	}
 	agent, _ := w.cfg.Agent.(stagingAgent)
@@ -34,6 +34,9 @@ func (w *Writer) await(wait func() error, err error) error {
 
 // Submit is chat.Agent.Submit, and is complete when the section ends.
 func (w *Writer) Submit(ctx context.Context, b bundle.Bundle, readers []identity.NodeID) error {
+	if err := w.behind(); err != nil {
+		return err
+	}
 	if agent := w.stagingAgent(); agent != nil {
 		return w.await(agent.StageSubmit(ctx, b, readers))
 	}
@@ -65,6 +68,9 @@ func (w *Writer) PurgeEach(ctx context.Context, records []bundle.PurgeRecord) []
 func (w *Writer) Consumed(ctx context.Context, ids []bundle.ID) error {
 	if len(ids) == 0 {
 		return nil
+	}
+	if err := w.behind(); err != nil {
+		return err
 	}
 	if agent := w.stagingAgent(); agent != nil {
 		return w.await(agent.StageConsumed(ids))

@@ -10,10 +10,12 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
@@ -29,13 +31,16 @@ type journalStore struct {
 	ops               []chat.Op
 	required, durable int
 	full              bool
+	noJournal         bool
+	calls             map[int]func() error // by their place in ops, until they have succeeded
 	syncs             int
 	epoch             [8]byte
 	onSync            func() // called once, during the next sync
 }
 
 func (s *journalStore) Epoch() [8]byte   { return s.epoch }
-func (s *journalStore) Journaling() bool { return true }
+func (s *journalStore) Journaling() bool { return !s.noJournal }
+func (s *journalStore) AwaitRoom()       {}
 func (s *journalStore) Require()         { s.required = len(s.ops) }
 
 func (s *journalStore) Stage(_ context.Context, ops ...chat.Op) error {
@@ -43,6 +48,15 @@ func (s *journalStore) Stage(_ context.Context, ops ...chat.Op) error {
 		return chat.ErrFull
 	}
 	s.ops = append(s.ops, ops...)
+	return nil
+}
+
+func (s *journalStore) StageCall(write func() error) error {
+	if s.calls == nil {
+		s.calls = map[int]func() error{}
+	}
+	s.calls[len(s.ops)] = write
+	s.ops = append(s.ops, nil)
 	return nil
 }
 
@@ -59,7 +73,14 @@ func (s *journalStore) Barrier() func() error {
 		if err := s.disk.SyncDir("/"); err != nil { // a step at which the power can fail
 			return err
 		}
-		s.durable = max(s.durable, target)
+		for ; s.durable < target; s.durable++ {
+			if call := s.calls[s.durable]; call != nil {
+				if err := call(); err != nil {
+					return err
+				}
+				delete(s.calls, s.durable)
+			}
+		}
 		s.syncs++
 		return nil
 	}
@@ -122,6 +143,9 @@ func newSession() *session {
 func (s *session) afterPowerCut(seed uint64, epoch byte) *session {
 	r := rand.New(rand.NewPCG(seed, 1))
 	kept := s.store.durable + r.IntN(len(s.store.ops)-s.store.durable+1)
+	for at := range s.store.calls {
+		kept = min(kept, at)
+	}
 	d := s.store.disk.PowerCut(r)
 	return login(&journalStore{disk: d, ops: slices.Clone(s.store.ops[:kept]), durable: kept, full: s.store.full, epoch: [8]byte{epoch}}, vault.Options{FS: d}.Open)
 }
@@ -162,19 +186,37 @@ func (s *session) recoverable(n byte, everWritten []chat.Op) bool {
 }
 
 func TestVaultPowerCutAtEveryWrite(t *testing.T) {
+	for _, mode := range []string{"journal", "no journal", "late journal"} {
+		t.Run(mode, func(t *testing.T) { cutVaultPower(t, mode, false) })
+		t.Run(mode+" and a full disk", func(t *testing.T) { cutVaultPower(t, mode, true) })
+	}
+}
+
+func cutVaultPower(t *testing.T, mode string, fills bool) {
 	play := func(s *session) (kept, burned map[byte]bool) {
 		kept, burned = map[byte]bool{}, map[byte]bool{}
+		s.store.noJournal = mode != "journal"
 		s.Start(nil)
 		kept[1] = s.put(1, false) == nil
 		_ = s.put(2, false)
+		s.store.full = fills
 		burned[2] = s.burn(2) == nil
+		s.store.full = false
+		s.store.noJournal = mode == "no journal"
 		_ = s.put(3, true)
+		_ = s.put(3, true)           // a late journal has a log only now
+		if s.vault.behind() != nil { // the power has failed
+			return kept, burned
+		}
 		s.store.onSync = func() { // commits during a checkpoint
 			kept[4] = s.put(4, false) == nil
 			_ = s.put(5, false)
 		}
 		_ = s.vault.checkpoint()
-		s.store.onSync = nil
+		if rest := s.store.onSync; rest != nil { // the checkpoint had nothing to write
+			s.store.onSync = nil
+			rest()
+		}
 		burned[5] = s.burn(5) == nil
 		kept[6] = s.put(6, false) == nil
 		_ = s.put(7, true)
@@ -183,7 +225,7 @@ func TestVaultPowerCutAtEveryWrite(t *testing.T) {
 	}
 	s := newSession()
 	before := s.store.disk.Changes()
-	if kept, burned := play(s); !kept[4] || !burned[5] {
+	if kept, burned := play(s); !kept[4] || !burned[2] || !burned[5] {
 		t.Fatalf("without a power cut, kept = %v and burned = %v, want all true", kept, burned)
 	}
 	for trial := range 4 * (s.store.disk.Changes() - before + 1) {
@@ -255,6 +297,67 @@ func TestSyncIsOutsideTheLockAndBeforeTheNotice(t *testing.T) {
 	s.Unlock()
 	if want := []string{"sync without the lock", "notice"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// Seeded histories of writes, erasures, a disk that fills up, and a journal that starts late.
+func TestTheDiskIsNeverUsedUnderTheLock(t *testing.T) {
+	for seed := range uint64(40) {
+		r, s, want := rand.New(rand.NewPCG(seed, 2)), newSession(), map[byte]bool{}
+		s.store.noJournal = seed%4 != 0
+		s.Start(nil)
+		s.store.disk.OnOp = func(op, name string) error {
+			free := false
+			s.Peek(func() { free = true })
+			if !free {
+				t.Errorf("seed %d: got %s of %s under the lock, want it afterwards", seed, op, name)
+			}
+			return nil
+		}
+		for range 30 {
+			s.store.full = r.IntN(4) == 0
+			s.store.noJournal = s.store.noJournal && r.IntN(30) > 0
+			n := byte(r.IntN(6))
+			want[n] = r.IntN(3) > 0
+			if !want[n] {
+				must(0, s.burn(n))
+			} else if err := s.put(n, false); (err != nil) != s.store.full {
+				t.Fatalf("seed %d: got %v, want an error only on a full disk", seed, err)
+			}
+		}
+		after := s.afterPowerCut(seed, 0)
+		for n, kept := range want {
+			if after.has(n) != kept || after.vault.lost {
+				t.Errorf("seed %d: secret %d kept = %v and log lost = %v, want %v and false", seed, n, !kept, after.vault.lost, kept)
+			}
+		}
+	}
+}
+
+func TestNoWriteOvertakesAKeyThatAFullDiskDelays(t *testing.T) {
+	for _, noJournal := range []bool{false, true} {
+		s, announced := newSession(), false
+		s.store.noJournal = noJournal
+		s.Start(nil)
+		s.store.full = true
+		s.store.disk.OnOp = func(_, _ string) error { return syscall.ENOSPC }
+		s.Lock()
+		must(0, errors.Join(s.secrets.Put([16]byte{1}, []byte{1}), s.secrets.Commit()))
+		s.Announce(func() { announced = true })
+		s.store.full = false
+		for _, err := range []error{s.Commit(t.Context(), chat.PutKV{}), s.Submit(t.Context(), bundle.Bundle{}, nil), s.Consumed(t.Context(), []bundle.ID{{}})} {
+			if !errors.Is(err, chat.ErrFull) {
+				t.Errorf("a write after the delayed key: got %v, want ErrFull", err)
+			}
+		}
+		if err := s.unlock(); err == nil || announced {
+			t.Errorf("on the full disk: got %v and announced = %v, want an error and false", err, announced)
+		}
+		s.store.disk.OnOp = nil
+		must(0, s.put(2, false))
+		if kept := s.afterPowerCut(1, 0).has(1); !kept || !announced {
+			t.Errorf("with space again: kept = %v and announced = %v, want both", kept, announced)
+		}
 	}
 }
 

@@ -14,10 +14,12 @@ import (
 
 var errFrozen = fmt.Errorf("chat: free some space, so that the user's keys can be repaired: %w", chat.ErrFull)
 
-// storeIsFull tries a write that changes nothing.
-func (v *loggedVault) storeIsFull() bool {
-	return errors.Is(v.store.Stage(context.Background(), chat.DeleteKV{Bucket: BucketLog}), chat.ErrFull)
+// probeStore tries a write that changes nothing.
+func (v *loggedVault) probeStore() error {
+	return v.store.Stage(context.Background(), chat.DeleteKV{Bucket: BucketLog})
 }
+
+func (v *loggedVault) storeIsFull() bool { return errors.Is(v.probeStore(), chat.ErrFull) }
 
 // thaw makes the keyring start over, if that is owed and there is room. The caller holds the lock.
 func (w *Writer) thaw() {

@@ -36,20 +36,25 @@ func (v *sessionVault) Shred(id [16]byte) error {
 }
 
 func (v *sessionVault) Commit() error {
-	if v.closed {
+	switch {
+	case v.closed:
 		return chat.ErrLocked
-	}
-	if v.w.frozen && len(v.staged) > 0 {
+	case v.w.frozen && len(v.staged) > 0:
 		return errFrozen
+	case v.w.store == nil:
+		v.erasing = false
+		return v.commitToFiles()
+	case len(v.staged) == 0:
+		return nil
 	}
-	logged, err := v.commit(v.w.store != nil, v.erasing)
+	path, err := v.commit(v.erasing)
 	if err != nil {
 		return err
 	}
-	if logged && !(v.w.lazy && v.w.rowKeys) {
+	if !(path == byLog && v.w.lazy && v.w.rowKeys) {
 		v.w.Require()
 	}
-	if logged && v.erasing {
+	if v.erasing || path == byCheckpoint {
 		v.w.Checkpoint()
 	}
 	v.erasing = false

@@ -2,7 +2,6 @@ package commit
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,14 +28,17 @@ const (
 // A loggedVault commits by appending an encrypted entry to a log in the store, so that secrets
 // share the sync of their rows. The log's key is itself a secret in the vault's files. A
 // checkpoint writes the changes to the files and replaces that key, which erases the log.
+// While the store has no journal there is no log either, and commits go through a fileQueue.
 //
 // Checkpoints and Get may run concurrently with the other methods.
 type loggedVault struct {
-	store stagingStore
-	user  identity.UserID
-	files chat.Vault
-	log   *slog.Logger
-	lost  bool // the store has lost entries, or may have
+	store  stagingStore
+	user   identity.UserID
+	files  chat.Vault
+	queue  *fileQueue // older than folding
+	log    *slog.Logger
+	lost   bool // the store has lost entries, or may have
+	faulty bool // the files could not be written at the login, although the disk had room
 
 	writing chan struct{} // holds a token while the files are written; taken before mu
 
@@ -44,11 +46,14 @@ type loggedVault struct {
 	staged  changes   // not committed
 	logged  changes   // committed since the last checkpoint began
 	folding changes   // those of an unfinished checkpoint, or nil
-	head    *logHead  // as the files will have it after that checkpoint; nil: commits go to the files
+	head    *logHead  // as the files will have it after that checkpoint; nil: commits go to the queue
 	stale   bool      // head is nil, but the files may have one
 	next    uint64    // number of the next entry
 	due     time.Time // of the next checkpoint; zero if there is nothing to write
 	closed  bool
+
+	deferred uint64 // commits so far that were left to a checkpoint
+	caughtUp uint64 // those of them that the files have
 }
 
 // Get implements secret.Vault.
@@ -66,7 +71,7 @@ func (v *loggedVault) Get(id [16]byte) ([]byte, error) {
 			return nil, secret.ErrNone
 		}
 	}
-	return v.files.Get(id)
+	return v.queue.get(id)
 }
 
 // onDisk reports whether the log or the files may hold a value of a secret.
@@ -75,9 +80,10 @@ func (v *loggedVault) onDisk(id [16]byte) bool {
 	defer v.mu.Unlock()
 	_, logged := v.logged[id]
 	_, folding := v.folding[id]
+	queued := v.queue.has(id)
 	value, err := v.files.Get(id)
 	clear(value)
-	return logged || folding || !errors.Is(err, secret.ErrNone)
+	return logged || folding || queued || !errors.Is(err, secret.ErrNone)
 }
 
 // Put implements secret.Vault.
@@ -101,50 +107,23 @@ func (v *loggedVault) stage(id [16]byte, value []byte) error {
 	return nil
 }
 
-// commit commits the staged changes. If it has logged them, they become durable with the store's
-// next sync. Otherwise they are in the files.
-func (v *loggedVault) commit(mayLog, erasing bool) (logged bool, err error) {
-	v.mu.Lock()
-	unchanged, plain := len(v.staged) == 0, v.head == nil && !v.stale
-	logged = !unchanged && v.appendEntry(erasing)
-	v.mu.Unlock()
-	switch {
-	case unchanged && plain:
-		return false, v.files.Commit() // which may have pages to repair
-	case unchanged || logged:
-		return logged, nil
+// writeQueued returns when the commits queued so far are in the files.
+func (v *loggedVault) writeQueued() error {
+	number, waiting := v.queue.last()
+	if !waiting {
+		return nil
 	}
-	return false, v.rewrite(mayLog && v.store.Journaling())
+	if err := v.syncStore(); err != nil {
+		return err
+	}
+	return v.queue.write(number)
 }
 
-// appendEntry moves the staged changes to the log, and reports whether it could. The caller holds mu.
-func (v *loggedVault) appendEntry(erasing bool) bool {
-	if v.head == nil {
-		return false
-	}
-	var entries []chat.Op
-	for _, part := range v.staged.split(maxEntryChanges) {
-		name := entryName(v.user, v.next+uint64(len(entries)))
-		entries = append(entries, chat.PutKV{Bucket: BucketLog, Key: name, Value: part.seal(v.head.key, name)})
-	}
-	if err := v.store.Stage(context.Background(), entries...); err != nil {
-		return false // the files may still have room
-	}
-	wasShort := v.next-v.head.first < maxEntries
-	v.next += uint64(len(entries))
-	for id, value := range v.staged {
-		v.logged.set(id, value)
-	}
-	clear(v.staged)
-	switch {
-	case wasShort && v.next-v.head.first >= maxEntries:
-		v.dueIn(0)
-	case erasing:
-		v.dueIn(checkpointRetry) // in case the section's own checkpoint fails
-	default:
-		v.dueIn(checkpointAfter)
-	}
-	return true
+// syncStore precedes each write of the files. If they were ahead of the store, a message would
+// count as accepted without its row.
+func (v *loggedVault) syncStore() error {
+	v.store.Require()
+	return v.store.Barrier()()
 }
 
 func (v *loggedVault) dueIn(d time.Duration) {
@@ -159,9 +138,14 @@ func (v *loggedVault) startLog() {
 	if !journaling && !v.stale {
 		return
 	}
-	if err := v.rewrite(journaling); err != nil { // the next commit tries again
+	if err := v.rewrite(journaling); err != nil {
 		v.log.Warn("chat: cannot write a user's vault yet", "err", err)
+		v.faulty = !v.storeIsFull()
 	}
+}
+
+func (v *loggedVault) newHead() *logHead {
+	return &logHead{first: v.next, store: v.store.Epoch(), key: newKey(), nextKey: newKey()}
 }
 
 // rewrite writes all changes to the files, the staged ones included, and ends the log. With
@@ -177,7 +161,7 @@ func (v *loggedVault) rewrite(newLog bool) error {
 	}
 	var head *logHead
 	if newLog {
-		head = &logHead{first: v.next, store: v.store.Epoch(), key: newKey(), nextKey: newKey()}
+		head = v.newHead()
 	}
 	v.head.wipe()
 	v.head, v.stale = nil, true
@@ -191,9 +175,7 @@ func (v *loggedVault) rewrite(newLog bool) error {
 
 // writeFiles commits changes and the log's head to the files, and deletes the entries before end.
 func (v *loggedVault) writeFiles(c changes, head *logHead, end uint64) error {
-	// The files must never be ahead of the store: a message would count as accepted without its row.
-	v.store.Require()
-	if err := v.store.Barrier()(); err != nil {
+	if err := v.syncStore(); err != nil {
 		return err
 	}
 	encodedHead := changes{headID: head.encode()}
@@ -204,10 +186,14 @@ func (v *loggedVault) writeFiles(c changes, head *logHead, end uint64) error {
 	if err := v.files.Commit(); err != nil {
 		return err
 	}
+	v.discardEntries(end)
+	return nil
+}
+
+func (v *loggedVault) discardEntries(end uint64) {
 	if err := v.deleteEntries(end); err != nil { // no key opens them, and the next checkpoint tries again
 		v.log.Debug("chat: old entries stay in a vault's log", "err", err)
 	}
-	return nil
 }
 
 // checkpoint writes the changes committed so far to the files. What they replaced or shredded
@@ -226,19 +212,31 @@ func (v *loggedVault) checkpoint() error {
 		v.head.key, v.head.nextKey = v.head.nextKey, newKey()
 	}
 	v.due = time.Time{}
+	deferred := v.deferred
 	v.mu.Unlock()
-	return v.finishCheckpoint()
+	if err := v.finishCheckpoint(); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !v.closed { // closing may have dropped them
+		v.caughtUp = deferred
+	}
+	return nil
 }
 
-// finishCheckpoint needs the writing token, without which head and folding do not change.
+// finishCheckpoint needs the writing token, without which folding and an existing head do not change.
 func (v *loggedVault) finishCheckpoint() error {
-	if v.stale {
-		return errors.New("chat: the user's vault cannot be written: check the disk, and log in again")
+	v.mu.Lock()
+	unwritable := v.stale && len(v.logged)+len(v.folding) > 0
+	v.mu.Unlock()
+	if unwritable {
+		return errUnwritable
 	}
-	if v.folding == nil {
-		return nil
+	err := v.writeQueued()
+	if err == nil && v.folding != nil {
+		err = v.writeFiles(v.folding, v.head, v.head.first)
 	}
-	err := v.writeFiles(v.folding, v.head, v.head.first)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err != nil {
@@ -279,16 +277,17 @@ func (v *loggedVault) closeFiles() (err error) {
 	v.mu.Lock()
 	logging := v.head != nil
 	v.mu.Unlock()
-	if logging {
+	err = v.writeQueued()
+	if err == nil && logging {
 		err = v.rewrite(false)
-		v.store.Require() // entries that outlast a power cut would prevent a rollback
-		err = errors.Join(err, v.store.Barrier()())
+		err = errors.Join(err, v.syncStore()) // entries that outlast a power cut would prevent a rollback
 	}
 	v.writing <- struct{}{}
 	defer func() { <-v.writing }()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.wipeChanges()
+	v.queue.close()
 	return errors.Join(err, v.files.Close())
 }
 

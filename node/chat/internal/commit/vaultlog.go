@@ -86,6 +86,7 @@ func (h *logHead) open(entry chat.Pair) changes {
 // openLoggedVault reads the log that a crash has left. It writes nothing.
 func openLoggedVault(store stagingStore, user identity.UserID, files chat.Vault, log *slog.Logger) (*loggedVault, error) {
 	v := &loggedVault{store: store, user: user, files: files, log: log, writing: make(chan struct{}, 1), staged: changes{}, logged: changes{}}
+	v.queue = newFileQueue(files)
 	head, err := readHead(files)
 	if err != nil {
 		return nil, fmt.Errorf("read the key of the vault's log: %w", err)

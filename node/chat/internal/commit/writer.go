@@ -7,6 +7,7 @@
 package commit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -21,6 +22,8 @@ type stagingStore interface {
 	chat.Numbered
 	Journaling() bool
 	Stage(ctx context.Context, ops ...chat.Op) error
+	StageCall(write func() error) error
+	AwaitRoom()
 	Require()
 	Barrier() func() error
 }
@@ -87,8 +90,12 @@ func (w *Writer) Start(startOver func() error) {
 // SignalUnlocks makes the end of each section send to c, if c has room. Call it before Start.
 func (w *Writer) SignalUnlocks(c chan<- struct{}) { w.unlocks = c }
 
-// Lock begins a section.
+// Lock begins a section. If the disk is behind, it waits for that before it takes the lock.
 func (w *Writer) Lock() {
+	if w.store != nil {
+		w.store.AwaitRoom()
+		w.vault.catchUp()
+	}
 	w.mu.Lock()
 	w.thaw()
 }
@@ -146,7 +153,7 @@ func (w *Writer) unlock() error {
 		err = w.vault.checkpoint()
 	}
 	<-previous
-	followUps := w.release(s.effects, syncErr)
+	followUps := w.release(s.effects, cmp.Or(syncErr, w.vault.behind()))
 	if s.closeVault {
 		err = errors.Join(err, w.vault.closeFiles())
 	}
@@ -178,11 +185,22 @@ func (w *Writer) Commit(ctx context.Context, ops ...chat.Op) error {
 	if w.store == nil {
 		return w.cfg.Store.Commit(ctx, ops...)
 	}
+	if err := w.behind(); err != nil {
+		return err
+	}
 	err := w.store.Stage(ctx, ops...)
 	if err == nil && !w.lazy {
 		w.Require()
 	}
 	return err
+}
+
+// behind returns an error while writes could overtake a commit of the vault.
+func (w *Writer) behind() error {
+	if w.store == nil {
+		return nil
+	}
+	return w.vault.behind()
 }
 
 // Require makes the section durable at its end, even if all its writes are lazy.
