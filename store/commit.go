@@ -85,12 +85,12 @@ func (s *Store) StageEach(ctx context.Context, txns [][]Op) []error {
 
 // A call is one Commit, or one CommitEach.
 type call struct {
-	ops    []Op
-	each   []*call      // CommitEach: in place of ops
-	last   bool         // Close: nothing is committed after it
-	do     func() error // in place of ops
-	err    error
-	failed bool
+	ops      []Op
+	each     []*call      // CommitEach: in place of ops
+	last     bool         // Close: nothing is committed after it
+	do       func() error // in place of ops
+	err      error
+	finished bool // it takes no part in the batch
 }
 
 // single returns the calls that stand for themselves.
@@ -123,7 +123,7 @@ func newCall(ops []Op) (*call, error) {
 	return c, nil
 }
 
-func (c *call) fail(err error) { c.err, c.failed = err, true }
+func (c *call) finish(err error) { c.err, c.finished = err, true }
 
 // payload is the number of payload bytes the call brings.
 func (c *call) payload() (sum int) {
@@ -148,13 +148,11 @@ func (s *Store) commitBatch(calls []*call) []error {
 	list := single(calls)
 	for _, c := range list {
 		if s.ended {
-			c.fail(fmt.Errorf("store: commit: %w", ErrClosed))
+			c.finish(fmt.Errorf("store: commit: %w", ErrClosed))
 		}
 		s.ended = s.ended || c.last
-		if c.do != nil && !c.failed {
-			if err := c.do(); err != nil {
-				c.fail(err)
-			}
+		if c.do != nil && !c.finished {
+			c.finish(c.do())
 		}
 	}
 	for rest := list; len(rest) > 0; {
@@ -176,16 +174,16 @@ func (s *Store) commitSome(calls []*call) int {
 	taken := calls[:n]
 	if err := s.appendPayloads(t); err != nil {
 		for _, c := range taken {
-			if !c.failed && c.payload() > 0 {
-				c.fail(err)
+			if !c.finished && c.payload() > 0 {
+				c.finish(err)
 			}
 		}
 		t, _ = s.gather(taken)
 	}
 	if err := s.write(t); err != nil {
 		for _, c := range taken {
-			if !c.failed {
-				c.fail(err)
+			if !c.finished {
+				c.finish(err)
 			}
 		}
 		return n
@@ -203,10 +201,10 @@ func (s *Store) gather(calls []*call) (t *tx, n int) {
 	defer t.index.Close()
 	for n < len(calls) {
 		c := calls[n]
-		if !c.failed {
+		if !c.finished {
 			child, err := s.try(t, c, room)
 			if err != nil {
-				c.fail(err)
+				c.finish(err)
 			} else if n > 0 && !fits(t, child) {
 				break
 			} else {
@@ -349,7 +347,7 @@ func (s *Store) count(calls []*call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range calls {
-		if !c.failed {
+		if !c.finished {
 			s.calls++
 		}
 	}

@@ -233,9 +233,14 @@ func TestJournalIsReadOnAFullDisk(t *testing.T) {
 	if got := sc.prefix(t, s); got != 3 || !s.ReadOnly() {
 		t.Errorf("transactions = %d, read-only = %v, want 3 and true", got, s.ReadOnly())
 	}
+	must(t, s.StartStaging())
 	d.Capacity = 0
 	must(t, s.Resume())
-	must(t, s.Commit(t.Context(), sc.ops(3)...))
+	before := s.Syncs()
+	must(t, s.Stage(t.Context(), sc.ops(3)...))
+	if got := s.Syncs() - before; got != 0 {
+		t.Errorf("syncs for staging after resuming = %d, want 0", got)
+	}
 	must(t, s.Close())
 	s = open(t, dir, store.Options{FS: d})
 	defer s.Close()
