@@ -22,6 +22,7 @@ import (
 	"outrider/mesh/internal/step"
 	"outrider/mesh/memory"
 	"outrider/mesh/reconcile"
+	"outrider/mesh/wake"
 )
 
 // Bounds of the shell.
@@ -80,6 +81,7 @@ type Shell struct {
 	done     chan struct{} // closed when Run ends
 	retagged chan struct{} // 1 deep: see ServedChanged
 	stored   chan struct{} // see Stored
+	held     wake.Signal   // see HeldChanged
 	refusals chan struct{} // 1 deep: the store had no space for a file
 	payloads payloads
 	cache    cache
@@ -182,8 +184,12 @@ func (s *Shell) serve(ctx context.Context, m *Machine) {
 	defer save.Stop()
 	minute := time.NewTimer(s.toNextMinute())
 	defer minute.Stop()
-	signalled := m.idx.LastSeq()
+	signalled, heldBytes := m.idx.LastSeq(), m.idx.Bytes()
 	for {
+		if m.idx.LastSeq() != signalled || m.idx.Bytes() != heldBytes {
+			heldBytes = m.idx.Bytes()
+			s.held.Notify()
+		}
 		if last := m.idx.LastSeq(); last != signalled {
 			signalled = last
 			select {

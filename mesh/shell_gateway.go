@@ -67,6 +67,9 @@ func (s *Shell) Served() (tags []identity.Tag) {
 // result of Served. The channel supports one receiver.
 func (s *Shell) ServedChanged() <-chan struct{} { return s.retagged }
 
+// HeldChanged returns a channel that is closed when a bundle is next stored or removed.
+func (s *Shell) HeldChanged() <-chan struct{} { return s.held.Next() }
+
 // Each calls f for every bundle in the given state, except those that are sent only directly to
 // their recipients. The agent is blocked meanwhile, so f must be quick and must not call the
 // Shell.
