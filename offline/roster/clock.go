@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/wake"
 )
 
 const (
@@ -60,7 +61,8 @@ func later(a, b time.Time) time.Time {
 //
 // It is safe for concurrent use.
 type Clock struct {
-	now func() time.Time
+	now     func() time.Time
+	changed wake.Signal
 
 	mu       sync.Mutex
 	proven   bound   // the part of the floor that only the operator can take back
@@ -223,6 +225,7 @@ func (c *Clock) Observe(signed time.Time) { c.observe(identity.KeyID{}, signed) 
 func (c *Clock) observe(signer identity.KeyID, signed time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	if c.highest = later(c.highest, signed); c.removed[signer] {
 		return
 	}
@@ -290,6 +293,7 @@ func (c *Clock) outvoted(wall time.Time) bool {
 func (c *Clock) witness(user identity.UserID, begin time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	c.members[user] = later(c.members[user], begin)
 	if now := c.now(); begin.Sub(now) > prekeyLead {
 		c.weigh(now)
@@ -300,6 +304,7 @@ func (c *Clock) witness(user identity.UserID, begin time.Time) {
 func (c *Clock) found(created time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	if created = created.Add(-agreement); created.After(c.refuted) {
 		c.created = created
 		c.floor.raise(created, c.now(), identity.KeyID{})
@@ -310,6 +315,7 @@ func (c *Clock) found(created time.Time) {
 func (c *Clock) forget(signer identity.KeyID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	now := c.now()
 	c.removed[signer] = true
 	delete(c.claims, signer)
@@ -330,6 +336,7 @@ func (c *Clock) forget(signer identity.KeyID) {
 func (c *Clock) Confirm(t time.Time) (agrees bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	return c.confirm(t, c.now())
 }
 
@@ -351,6 +358,7 @@ func (c *Clock) confirm(t, now time.Time) (agrees bool) {
 func (c *Clock) Receive(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	now := c.now()
 	wall, lowest := c.read(now)
 	switch shift := t.Sub(now.Round(0)); {
@@ -383,6 +391,7 @@ func (c *Clock) Vouch() {
 func (c *Clock) Overrule(t time.Time) (agrees bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.announceChange(c.snapshot(c.now()))
 	now := c.now()
 	if now.Round(0).Sub(t).Abs() > agreement {
 		return false
