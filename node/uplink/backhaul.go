@@ -34,7 +34,9 @@ func (b backhaul) Link() gateway.Link {
 	return gateway.Link{Up: up, ServiceFails: errors.Is(st.Error, coresync.ErrService), Limited: st.Full || st.Limited, Core: st.Core, Reached: reached}
 }
 
-func (b backhaul) Changed() <-chan struct{} { return b.u.edge.Changed() }
+func (b backhaul) Changed() <-chan struct{} { return b.u.edge.ConditionChanged() }
+
+func (b backhaul) Progressed() <-chan struct{} { return b.u.edge.Progressed() }
 
 // Waiting counts the items that have yet to cross the link, in either direction.
 func (b backhaul) Waiting() int {

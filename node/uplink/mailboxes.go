@@ -32,12 +32,28 @@ func (c *session) read(ctx context.Context) {
 		}
 	})
 	for ctx.Err() == nil { // the set of tags changes over time
-		before := registered
+		before, traffic := registered, c.traffic.Next()
 		registered = c.tryWatch(ctx, registered)
 		if registered != before && registered != nil {
 			sleep.For(ctx, changePause(*registered))
 		}
 		sleep.For(ctx, mailboxInterval)
+		if registered != nil {
+			awaitMailboxChange(ctx, c.u.node.Unit.Replanned(), traffic)
+		}
+	}
+}
+
+// awaitMailboxChange returns when the mailboxes to watch may have changed. Without a gateway service,
+// replanned is nil and nothing announces new tags, so it returns at once.
+func awaitMailboxChange(ctx context.Context, replanned, traffic <-chan struct{}) {
+	if replanned == nil {
+		return
+	}
+	select {
+	case <-replanned: // also with each periodic status, which drops unused mailboxes in time
+	case <-traffic:
+	case <-ctx.Done():
 	}
 }
 

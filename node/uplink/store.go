@@ -17,6 +17,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/mesh/wake"
 	"outrider/offline/coresync"
 )
 
@@ -49,7 +50,7 @@ type coreStore struct {
 	work        *pool
 	backoffs    parcelBackoffs // parcels that the node declined
 	refusedFull atomic.Bool    // an upload was refused because the core is full
-	refusals    idler          // woken when refusedFull is set
+	refusals    wake.Signal    // notified when refusedFull is set
 
 	uploadedTo func() // called when purgeTags may have grown; may be nil
 
@@ -279,7 +280,7 @@ func (s *coreStore) prepareUpload(it coresync.Item, key [16]byte) (put func() er
 		switch {
 		case errors.Is(err, coresync.ErrFull):
 			s.refusedFull.Store(true)
-			s.refusals.wake()
+			s.refusals.Notify()
 			return mesh.ErrStoreFull
 		case errors.Is(err, coresync.ErrMetered):
 			return mesh.ErrStoreFull

@@ -33,6 +33,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/identity"
+	"outrider/mesh/wake"
 	"outrider/node/config"
 	"outrider/node/internal/gateway"
 	"outrider/node/internal/sleep"
@@ -52,7 +53,7 @@ const (
 	coreTick        = 100 * time.Millisecond // between two checks of which parcels the node has stored
 	parcelTimeout   = 2 * time.Minute        // a parcel that the node has not stored after this long is postponed
 	holdInterval    = 20 * time.Second       // between two requests to the core not to redeliver a parcel yet
-	mailboxInterval = time.Second            // between two checks for changed mailboxes
+	mailboxInterval = time.Second            // least time between two checks for changed mailboxes
 	coreBytes       = 1 << 40                // effectively unlimited: the core enforces its own limit
 )
 
@@ -273,7 +274,10 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	c.store.urgent = u.node.Urgent
 	c.feed = u.edge.NewFeed(core, u.node.file("checkpoint"), feedReader{c})
 	c.feed.Changed = u.node.Unit.Replanned()
-	c.store.uploadedTo = c.feed.Wake
+	c.store.uploadedTo = func() {
+		c.feed.Wake()
+		c.traffic.Notify()
+	}
 	c.store.resumePurges(c.feed.Purges())
 	defer c.store.files.close()
 	c.store.unique = &u.unique
@@ -336,6 +340,7 @@ type session struct {
 	overBudget bool   // the link's daily budget has run out in this session
 	cursor     *cursor
 	selector   watchSelector
+	traffic    wake.Signal   // an upload or a download may have changed which mailboxes to watch
 	arrived    chan struct{} // capacity 1; signals that a parcel waits for the node
 	relist     chan struct{} // capacity 1; signals that mailboxes may need listing
 
@@ -398,14 +403,24 @@ func (c *session) serveConnection(ctx, up context.Context) {
 		defer end()
 		c.download(ctx)
 	})
-	for ctx.Err() == nil && !c.canRetryUploads() {
-		if c.store.refusedFull.Load() || c.u.edge.Status().Budget > 0 {
-			sleep.For(ctx, sleep.Aligned(mailboxInterval))
-		} else {
-			c.store.refusals.wait(ctx, mailboxInterval)
-		}
-	}
+	c.awaitRetry(ctx)
 	end()
+}
+
+// awaitRetry returns when refused uploads can be retried, or ctx ends.
+func (c *session) awaitRetry(ctx context.Context) {
+	for ctx.Err() == nil {
+		condition, refused := c.u.edge.ConditionChanged(), c.store.refusals.Next()
+		if c.canRetryUploads() {
+			return
+		}
+		select {
+		case <-condition:
+		case <-refused:
+		case <-ctx.Done():
+		}
+		sleep.For(ctx, sleep.Aligned(mailboxInterval)) // a core that is nearly full changes often
+	}
 }
 
 // link connects the node's agent to the core's agent, and reconnects them until ctx ends.
@@ -454,6 +469,7 @@ func streamPair() (a, b pipe.Conn, err error) {
 // take hands a parcel to the core's agent, which offers it to the node.
 func (c *session) take(ctx context.Context, p coresync.Parcel) error {
 	c.selector.Came(p)
+	c.traffic.Notify()
 	if c.store.known(p) { // for example, this node's own upload to a mailbox that it also reads
 		c.u.edge.Ack(p)
 		return nil

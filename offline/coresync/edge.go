@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/wake"
 	"outrider/offline/coresync/way"
 )
 
@@ -59,6 +60,8 @@ type Edge struct {
 	gates              map[string]*spaceGate // by stream name; hold uploads back while the stream is full
 	inPieces           chan struct{}         // semaphore: one chunk at a time is uploaded in pieces
 
+	condition, progress wake.Signal // see ConditionChanged and Progressed
+
 	mu           sync.Mutex
 	live         *session      // nil while disconnected
 	watched      *Mailboxes    // the list that the core last confirmed to Watch
@@ -77,6 +80,10 @@ func New(c Config, log *slog.Logger) (*Edge, error) {
 		changed: make(chan struct{}), poke: make(chan struct{}, 1), ping: pingEvery, meter: newMeter(c.Metering),
 	}
 	e.uploads.fit, e.downloads.fit = e.meter.fit, e.meter.fit
+	e.meter.condition = &e.condition
+	for _, gate := range e.gates {
+		gate.condition = &e.condition
+	}
 	_, _ = crand.Read(e.origin[:])
 	if len(c.Servers) == 0 || len(c.Servers) > maxServers || len(c.Pins) > maxPins {
 		return nil, fmt.Errorf("%w: 1 to %d servers and at most %d pins", ErrCredentials, maxServers, maxPins)
@@ -151,6 +158,7 @@ func (e *Edge) Poke() {
 func (e *Edge) open(ctx context.Context, route way.Way, ways []way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
 	s := &session{ways: ways, quickest: fastAnswer, node: e.seed.Node, ctx: sctx, cancel: cancel, inFlight: map[uint64]*pendingPublish{}}
+	s.condition = &e.condition
 	e.setHandshakeErr(nil)
 	nc, monitor, err := dial(e.cfg, route, e.seed, e.trust, e.meter, e.pingTime(), s.onAsyncError, func() { cancel(errCut) })
 	if err != nil {
@@ -213,6 +221,7 @@ func (e *Edge) serve(s *session) {
 
 // notifyChanged wakes the goroutines that wait for a connect or disconnect. e.mu must be held.
 func (e *Edge) notifyChanged() {
+	e.condition.Notify()
 	close(e.changed)
 	e.changed = make(chan struct{})
 }
@@ -230,6 +239,9 @@ func (e *Edge) markDown(err error) {
 	}
 	if e.status.Error == nil && !errors.Is(err, errCut) && e.status.Tried == 0 {
 		e.log.Warn("core cannot be reached; retrying", "err", err)
+	}
+	if errors.Is(err, ErrService) != errors.Is(e.status.Error, ErrService) {
+		e.condition.Notify()
 	}
 	e.status.Up, e.status.Error = false, err
 	e.status.Tried++
@@ -281,8 +293,19 @@ func (e *Edge) TakesMail() bool { return !e.gates[streamBox].isFull() }
 func (e *Edge) updateStatus(f func(*Status)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	before := e.status
 	f(&e.status)
+	if st := &e.status; st.Pending != before.Pending || st.Stored != before.Stored || st.Present != before.Present || st.Pulled != before.Pulled {
+		e.progress.Notify()
+	}
 }
+
+// Progressed returns a channel that is closed when an item is next transferred, or Status.Pending changes.
+func (e *Edge) Progressed() <-chan struct{} { return e.progress.Next() }
+
+// ConditionChanged is like Changed, but also reports the begin and end of a full core, a spent
+// budget and a failure of the mailbox service.
+func (e *Edge) ConditionChanged() <-chan struct{} { return e.condition.Next() }
 
 // Up waits until the core is connected. It returns a context that ends with the connection, and
 // the core's id.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/wake"
 )
 
 // A spaceGate holds back uploads to a JetStream stream that is full, because each rejected
@@ -16,7 +17,8 @@ import (
 // While it is full, one upload at a time is tried, with exponential backoff: the highest
 // precedence first, and then the smallest.
 type spaceGate struct {
-	bounded bool // limit the number of waiters, and fail the rest with errCrowded, so that waiters block no other mail
+	bounded   bool         // limit the number of waiters, and fail the rest with errCrowded, so that waiters block no other mail
+	condition *wake.Signal // notified when full changes; may be nil
 
 	mu        sync.Mutex
 	full      bool
@@ -130,6 +132,9 @@ func (q *spaceGate) done(err error) {
 		if !q.full || q.trying { // uploads that were already in flight do not increase the backoff
 			q.backoff = min(max(2*q.backoff, fullRetryMin), fullRetryMax)
 		}
+		if !q.full {
+			q.condition.Notify()
+		}
 		q.full = true
 		q.successes = 0
 		q.nextTry = time.Now().Add(q.backoff)
@@ -139,6 +144,7 @@ func (q *spaceGate) done(err error) {
 		q.successes++
 		if q.successes >= fullClearAfter || len(q.waiting) == 0 {
 			q.full, q.backoff = false, 0
+			q.condition.Notify()
 		}
 	}
 	q.trying = false

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/wake"
 	"outrider/store/keep"
 )
 
@@ -36,6 +37,7 @@ type meter struct {
 	Metering
 
 	total, lookups atomic.Int64 // since the start: see Status
+	condition      *wake.Signal // notified when the budget is spent or renewed; may be nil
 
 	mu   sync.Mutex
 	used usage
@@ -55,10 +57,14 @@ func (m *meter) add(n int) usage {
 	day := time.Now().UTC().Format(time.DateOnly)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	wasSpent := m.used.Bytes >= m.DailyBytes
 	if m.used.Day != day {
 		m.used = usage{Day: day}
 	}
 	m.used.Bytes += int64(n)
+	if isSpent := m.used.Bytes >= m.DailyBytes; isSpent != wasSpent {
+		m.condition.Notify()
+	}
 	return m.used
 }
 
@@ -87,10 +93,11 @@ func (m *meter) await(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// run saves the count until ctx ends, and once more then.
+// run saves the count until ctx ends, and once more then. It also renews the budget at midnight.
 func (m *meter) run(ctx context.Context, failed func(error)) {
 	for saved, more := (usage{}), m.DailyBytes > 0 && m.File != ""; more; {
-		more = pause(ctx, context.Background(), meterSave)
+		midnight := time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)
+		more = pause(ctx, context.Background(), min(meterSave, time.Until(midnight)))
 		if now := m.add(0); now != saved {
 			raw, _ := json.Marshal(now) // a string and a number
 			if err := replaceFile(m.File, raw); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/wake"
 	"outrider/offline/coresync/way"
 )
 
@@ -58,8 +59,9 @@ type session struct {
 	access     atomic.Bool   // it speaks version 4
 	rationed   atomic.Bool   // the server has refused mail, which therefore goes through the mailbox service
 
-	failure atomic.Pointer[serviceFailure] // nil while the mailbox service works
-	batches batcher                        // collects uploads into batches
+	failure   atomic.Pointer[serviceFailure] // nil while the mailbox service works
+	condition *wake.Signal                   // notified when failure changes; may be nil
+	batches   batcher                        // collects uploads into batches
 
 	mu          sync.Mutex
 	published   chan struct{}              // closed by the next publish; nil unless watchPublishes waits for one
@@ -345,7 +347,10 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		}
 		return a, s.serviceFailed(errServiceStorage)
 	}
-	s.failure.Store(nil)
+	ended := s.failure.Swap(nil)
+	if ended != nil {
+		s.condition.Notify()
+	}
 	return a, nil
 }
 
@@ -362,6 +367,7 @@ func (s *session) serviceFailed(err error) error {
 		f.first = before.first
 	}
 	s.failure.Store(&f)
+	s.condition.Notify()
 	return err
 }
 

@@ -57,6 +57,7 @@ type announcer struct {
 	last               status
 	sent, counted      time.Time
 	unheard            bool // another gateway does not know that this one is near
+	recount            bool // the last count found a backlog that is moving or not yet announced
 	changes, takeovers *rate.Limiter
 }
 
@@ -90,6 +91,7 @@ func (a *announcer) due(now time.Time, s status, heartbeats bool, waiting func()
 	}
 	a.counted = now
 	n := uint32(waiting())
+	a.recount = s.State == stateUp && n > 0 || bits.Len32(n) != bits.Len32(a.last.Waiting)
 	if s.State == stateUp && n < inPassing && a.last.Waiting == 0 {
 		return false
 	}

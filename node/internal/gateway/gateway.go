@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	gatewayTick = time.Second      // between two looks of a gateway that is not settled
+	gatewayTick = time.Second      // between two looks of a gateway that pings another or has a note to retry
 	memberTick  = 30 * time.Second // between two looks of other nodes at the age of notes
 	gather      = 50 * time.Millisecond
 	// subscribeSpread bounds the random delay in which another member of a room may subscribe first.
@@ -42,8 +42,10 @@ const (
 type Backhaul interface {
 	Link() Link
 	Waiting() int
-	// Changed returns a channel that is closed at the next connect or disconnect.
+	// Changed returns a channel that is closed when Link changes, apart from its time.
 	Changed() <-chan struct{}
+	// Progressed returns a channel that is closed when a transfer or the core may have changed Waiting.
+	Progressed() <-chan struct{}
 }
 
 // Deps are what a Service needs of its node.
@@ -54,7 +56,7 @@ type Deps struct {
 	Trust   Trust
 	Secrets func() []identity.NetworkSecret // the newest first
 	Member  func(identity.NodeID) bool
-	Roster  func() <-chan struct{}   // closed when Secrets or Member may have changed
+	Roster  func() <-chan struct{}   // closed when Secrets or Member may have changed, or Now was set
 	OnLinks func() []identity.NodeID // the nodes that links reach, directly or through others on the LAN
 	Now     func() time.Time
 	Wake    func() // somebody may now want a link
@@ -75,6 +77,7 @@ type Service struct {
 	backhaul  Backhaul
 	post      post
 	announcer announcer
+	backlog   backlogWatch
 	handover  handover
 	bridges   bridges
 	lost      map[identity.NodeID]time.Time // when the contact with a gateway ended
@@ -151,7 +154,10 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 	nextNets := s.lookAtNets(ctx)
 	close(s.ready)
 	for {
+		held, progressed := s.backlog.events(s.announcer.counted)
 		select {
+		case <-held:
+		case <-progressed:
 		case <-ctx.Done():
 			return nil
 		case <-roster:
@@ -271,6 +277,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	gateways := otherGateways(s.notes, s.self)
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
+		s.backlog.rearm(now, s.d.Agent.HeldChanged(), s.backhaul.Progressed())
 		overIP := s.withoutPacketRadios(linked)
 		own = s.backhaul.Link().status(s.d.Now())
 		near = s.withoutSilent(s.inTouch(gateways, overIP, now), overIP, now)
@@ -287,7 +294,8 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	s.route(linked)
 
 	unit := address{unitTag(secrets[0]), secrets[0]}
-	s.announce(ctx, own, unit, slices.ContainsFunc(near, func(r *record) bool { return !slices.Contains(linked, r.signer) }))
+	heartbeats := slices.ContainsFunc(near, func(r *record) bool { return !slices.Contains(linked, r.signer) })
+	s.announce(ctx, own, unit, heartbeats)
 	distant := len(serving) > 0 && !serving[0].recent(now)
 	if s.backhaul != nil || distant { // the others get secrets from their neighbours
 		s.handOver(ctx, secrets, own.State == stateUp || own.State == stateLimited)
@@ -295,23 +303,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	if !now.Before(s.subscribe) {
 		s.renew(ctx, unit, distant)
 	}
-	return time.After(min(s.pause(own, len(gateways) == 0), time.Until(s.subscribe)))
-}
-
-// pause returns the time until the next look. A gateway is settled if it is the only one and has
-// nothing to send or to retry. It then sleeps until the next status or count of what waits.
-func (s *Service) pause(own status, alone bool) time.Duration {
-	if s.backhaul == nil {
-		return memberTick
-	}
-	impaired := own.State == stateLimited || own.ServiceFails // ends without an event
-	pending := s.version != s.post.table.version || len(s.handover.asked) > 0 || !s.post.open() || s.announcer.owes(own)
-	if !alone || impaired || pending {
-		return sleep.Aligned(gatewayTick)
-	}
-	untilCount := countEvery + gatewayTick - time.Since(s.announcer.counted) // Aligned takes off up to a second
-	untilStatus := statusEvery - time.Since(s.announcer.sent)
-	return sleep.Aligned(max(gatewayTick, min(untilCount, untilStatus)))
+	return time.After(min(s.pause(now, own, gateways, heartbeats), time.Until(s.subscribe)))
 }
 
 // inTouch returns the gateways that are known to run and to be reachable now.

@@ -109,6 +109,8 @@ func (n *testNode) Link() Link {
 
 func (n *testNode) Changed() <-chan struct{} { return locked(n, &n.changed) }
 
+func (*testNode) Progressed() <-chan struct{} { return nil }
+
 func (*testNode) Waiting() int  { return 0 }
 func (*testNode) Hello() []byte { return []byte{1} }
 func (*testNode) Held() []byte  { return []byte{1} }
