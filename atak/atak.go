@@ -248,6 +248,10 @@ type Config struct {
 	// Align shortens the delay of a periodic check, so that it shares a wake-up with others. It may be nil.
 	Align func(time.Duration) time.Duration
 
+	// Changed returns a channel that is closed when Now is set, or the answers of Accounts or Gates may
+	// have changed. If it is nil, they are polled.
+	Changed func() <-chan struct{}
+
 	// Listen opens the listeners for Stream and HTTPS. If it is nil, they use TCP.
 	Listen func(addr string) (net.Listener, error)
 }

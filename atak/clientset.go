@@ -10,7 +10,7 @@ import (
 // A clientSet holds a session's event streams. It also counts the holders that keep the session
 // open: streams, HTTP requests and feeds. Its lock is taken before a client's.
 type clientSet struct {
-	timed chan struct{} // signalled when userSession.needsTick may have become true
+	timed chan struct{} // signalled when userSession.needsTick may have become true, or there is a new deadline
 
 	mu      sync.Mutex
 	members map[*client]bool

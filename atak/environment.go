@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"outrider/atak/stream"
+	"outrider/mesh/wake"
 )
 
 // An environment is what all sessions and clients of a server share: its settings and its
@@ -17,6 +18,7 @@ type environment struct {
 	tag    string                // the node's attribute in _flow-tags_; an event that has it has passed through here
 	gates  atomic.Pointer[gates] // nil without feeds
 	losses stream.Losses
+	access wake.Signal // a feed may have gained or lost the use of its group
 
 	preparing chan struct{} // held while a file is copied and checked for a device, to limit the temporary space
 

@@ -84,8 +84,14 @@ func (mt *markTracker) updateReport(m Message) {
 	mt.show(m, mt.clients.all()...)
 }
 
-func (mt *markTracker) anyShown() bool {
-	return mt.shown.contains(func(o mark) bool { return !o.gone })
+// nextExpiry returns when the first mark expires, or the zero time if none is shown.
+func (mt *markTracker) nextExpiry() (first time.Time) {
+	mt.shown.each(func(o mark) {
+		if !o.gone && (first.IsZero() || o.until.Before(first)) {
+			first = o.until
+		}
+	})
+	return first
 }
 
 // removeExpired removes expired marks from the maps.

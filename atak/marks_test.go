@@ -87,6 +87,7 @@ func TestL03MarkExpires(t *testing.T) {
 	b.wait("one mark", isMark)
 	b.wait("the other", isMark)
 	ahead.Store(int64(2 * time.Hour))
+	nodes[1].changed.Notify()
 	b.wait("the removal", removes(short))
 	late := nodes[1].device("ANDROID-b2", "bravo")
 	if e := late.wait("what is left", isMark); e.UID != markUID(long.ID) || e.Find("remarks").Text != "alpha" {

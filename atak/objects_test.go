@@ -63,7 +63,10 @@ func (n *node) withClock() (forward func(time.Duration)) {
 	n.stop()
 	n.cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	n.start()
-	return func(d time.Duration) { ahead.Add(int64(d)) }
+	return func(d time.Duration) {
+		ahead.Add(int64(d))
+		n.changed.Notify()
+	}
 }
 
 func TestObjectsCrossACutUnharmedAndWaitForLaterClients(t *testing.T) {

@@ -119,8 +119,10 @@ func (m *recentByID[T]) get(id MessageID) (T, bool) {
 	return v, ok
 }
 
-func (m *recentByID[T]) contains(match func(T) bool) bool {
+func (m *recentByID[T]) each(visit func(T)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.order, func(id MessageID) bool { return match(m.by[id]) })
+	for _, id := range m.order {
+		visit(m.by[id])
+	}
 }

@@ -274,6 +274,7 @@ func (s *Server) openSession(user User) (*userSession, error) {
 	s.wg.Add(1)
 	go func() {
 		defer s.wg.Done()
+		defer s.access.Notify()
 		defer user.Close()
 		us.run(ctx)
 		s.mu.Lock()
@@ -308,6 +309,7 @@ func (s *Server) Regroup(user PersonID) {
 			signal(c.regroup)
 		}
 	}
+	s.access.Notify()
 	s.gates.Load().regroupGateway()
 }
 
@@ -320,6 +322,7 @@ func (s *Server) Drop(user PersonID) {
 	if us != nil {
 		us.shut()
 	}
+	s.access.Notify()
 }
 
 // Withdraw is like Drop, for a certificate that is no longer valid. It also aborts the uploads and

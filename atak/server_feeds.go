@@ -87,6 +87,7 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	s.gates.Store(g)
 	defer s.gates.Store(nil)
 	var all sync.WaitGroup
+	all.Go(func() { s.passChangesToFeeds(ctx) })
 	for _, f := range feeds {
 		f.Node = g
 		f.TLS = conf
@@ -96,6 +97,18 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	}
 	all.Wait()
 	return nil
+}
+
+// passChangesToFeeds wakes the feeds at each event of Config.Changed, until ctx ends.
+func (s *Server) passChangesToFeeds(ctx context.Context) {
+	for s.cfg.Changed != nil && ctx.Err() == nil {
+		changed := s.cfg.Changed()
+		s.access.Notify()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Gateway implements feed.Node. It gives access to a group in the gateway user's name. If hear
@@ -354,6 +367,14 @@ func (gu *feedGroup) find(ctx context.Context) (*userSession, Group, error) {
 func (gu *feedGroup) Look(ctx context.Context) (string, bool, error) {
 	_, g, err := gu.find(ctx)
 	return string(g.In), err == nil && gu.Clear(g.In), err
+}
+
+// Changed returns a channel that is closed when the result of Look may have changed, or nil if Look must be polled.
+func (gu *feedGroup) Changed() <-chan struct{} {
+	if gu.env.cfg.Changed == nil {
+		return nil
+	}
+	return gu.env.access.Next()
 }
 
 // Show implements feed.Group. It sends an event directly to this node's clients of the group's

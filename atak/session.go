@@ -94,15 +94,18 @@ func (us *userSession) run(ctx context.Context) {
 	defer worker.Wait()
 	defer stop()
 	defer us.clients.end()
-	var tick <-chan time.Time
+	timer := sessionTimer{cfg: &us.env.cfg}
 	hour := time.NewTicker(time.Hour)
 	defer hour.Stop()
 	for {
-		if tick == nil && us.needsTick() {
-			tick = time.After(us.env.cfg.aligned(time.Second))
+		if !timer.isSoon && us.needsTick() {
+			timer.soon()
 		}
 		select {
 		case <-us.clients.timed:
+			timer.soon()
+		case <-timer.clockSet:
+			timer.soon()
 		case <-us.inbox.ready:
 			for _, m := range us.inbox.take() {
 				us.update(ctx, m)
@@ -123,8 +126,7 @@ func (us *userSession) run(ctx context.Context) {
 			}
 		case <-us.positions.ready:
 			us.positions.sendDue(ctx, us.positions.interval())
-		case <-tick:
-			tick = nil
+		case <-timer.tick:
 			if us.outgoing.isEmpty() && us.clients.endIfIdle() {
 				us.positions.sendDue(ctx, 0) // send each device's last position
 				return
@@ -134,6 +136,7 @@ func (us *userSession) run(ctx context.Context) {
 			us.people.Forget(ctx)
 			us.marks.removeExpired()
 			us.expireHushes(ctx)
+			timer.sleep(us.board.NextRepeat(), us.people.NextExpiry(), us.marks.nextExpiry())
 		case <-hour.C:
 			us.showOwn(ctx, "", us.clients.all()...)
 			for _, c := range us.clients.all() {
@@ -147,10 +150,10 @@ func (us *userSession) run(ctx context.Context) {
 	}
 }
 
-// needsTick reports whether anything waits for a time. There is no fixed deadline, because the node's
-// clock may be set and the radio's position interval changes.
+// needsTick reports whether the session is ending, or has something to send shortly. That has no fixed
+// deadline, because the radio's position interval changes.
 func (us *userSession) needsTick() bool {
-	return !us.clients.isHeld() || us.positions.anyUnsent() || us.board.Busy() || us.people.Busy() || us.marks.anyShown() ||
+	return !us.clients.isHeld() || us.positions.anyUnsent() || us.board.Busy() ||
 		slices.ContainsFunc(us.clients.all(), (*client).isHushed)
 }
 

@@ -24,6 +24,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/tak"
 	"outrider/field-tests/wait"
+	"outrider/mesh/wake"
 )
 
 func TestMain(m *testing.M) { os.Exit(wait.NoLeaks(m.Run())) }
@@ -347,6 +348,7 @@ func (a *accounts) Open(_ context.Context, c Credential) (User, error) {
 // A node is one bridge that runs, with its user.
 type node struct {
 	t        *testing.T
+	changed  wake.Signal
 	mesh     *mesh
 	srv      *Server
 	user     *fakeUser
@@ -384,7 +386,7 @@ func world(t *testing.T, names ...string) []*node {
 		n.user = &fakeUser{mesh: w, self: Person{ID: w.person(name), In: ConversationID(w.person(name)), Name: name, Keys: true}, key: [32]byte{byte(i + 1)}}
 		n.cfg = Config{
 			Stream: "127.0.0.1:0", HTTPS: "127.0.0.1:0", Version: "test", ShareWith: []string{"*"}, Interval: time.Millisecond,
-			Dir: t.TempDir(), CA: n.ca, Hosts: []string{"127.0.0.1"}, Accounts: n.accounts,
+			Dir: t.TempDir(), CA: n.ca, Hosts: []string{"127.0.0.1"}, Accounts: n.accounts, Changed: n.changed.Next,
 		}
 		w.mu.Lock()
 		w.users[n.user.self.ID] = n.user

@@ -137,6 +137,16 @@ func (o *Objects) Remind(c Screen) {
 	}
 }
 
+// NextRepeat returns when Tick has to repeat the alerts, or the zero time if none is active.
+func (o *Objects) NextRepeat() time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.alerts) == 0 {
+		return time.Time{}
+	}
+	return o.repeated.Add(repeatEvery)
+}
+
 // repeatAlerts resends the active alerts to the clients, and cancels those that have expired.
 func (o *Objects) repeatAlerts() {
 	now := o.Now()

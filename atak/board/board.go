@@ -76,7 +76,7 @@ type Config struct {
 	Interval time.Duration // minimum time between two versions of a moving object
 	Losses   *stream.Losses
 	Log      *slog.Logger
-	// Wake is called when Objects.Busy or People.Busy may have become true. It must not block, and may be nil.
+	// Wake is called when Objects.Busy, Objects.NextRepeat or People.NextExpiry may have changed. It must not block, and may be nil.
 	Wake func()
 }
 

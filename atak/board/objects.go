@@ -348,14 +348,14 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 
 func (it Item) isIn(c ConversationID) bool { return it.In == c || c == "" && it.Everybody }
 
-// Busy reports whether there are active alerts or delayed events.
+// Busy reports whether there are delayed events.
 func (o *Objects) Busy() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return len(o.alerts)+len(o.waiting) > 0
+	return len(o.waiting) > 0
 }
 
-// Tick repeats alerts and sends delayed events that are due. Call it periodically while Busy.
+// Tick repeats alerts and sends delayed events that are due. Call it at NextRepeat, and periodically while Busy.
 func (o *Objects) Tick(ctx context.Context) {
 	o.repeatAlerts()
 	o.mu.Lock()

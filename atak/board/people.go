@@ -282,16 +282,18 @@ func (ps *People) Introduce(ctx context.Context, c Screen) {
 	}
 }
 
-// Busy reports whether there is a track that Forget will have to remove.
-func (ps *People) Busy() bool {
+// NextExpiry returns when Forget has to remove the first track, or the zero time if there is none.
+func (ps *People) NextExpiry() (first time.Time) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, list := range ps.tracks {
-		if *list != [maxTracks]*track{} {
-			return true
+		for _, t := range list {
+			if t != nil && (first.IsZero() || t.until.Before(first)) {
+				first = t.until
+			}
 		}
 	}
-	return false
+	return first
 }
 
 // Forget removes tracks that have been stale for goneTime. Their owners remain contacts.

@@ -101,7 +101,7 @@ type Feed struct {
 	fault string // see Fault
 }
 
-// lookTime is how often a feed checks that it can use its group.
+// lookTime is the time between two beacons on a LAN, and the least between two checks of a feed's group.
 const lookTime = 2 * time.Second
 
 // Run serves until ctx ends. It retries after failures, with exponential backoff.
@@ -161,7 +161,7 @@ func (f *Feed) Fault() string {
 }
 
 // look checks the feed's group, records any fault, and returns the group's id.
-func (f *Feed) look(ctx context.Context, g Group) (id string) {
+func (f *Feed) look(ctx context.Context, g Group) (string, error) {
 	id, clear, err := g.Look(ctx)
 	if err == nil && f.Out && !clear && f.Connection == nil { // a Connection's room may be meant only to receive
 		err = errNotClear
@@ -169,7 +169,7 @@ func (f *Feed) look(ctx context.Context, g Group) (id string) {
 	if ctx.Err() == nil {
 		f.note(err)
 	}
-	return id
+	return id, err
 }
 
 // every calls task immediately and then once per period, until ctx ends.

@@ -109,11 +109,11 @@ func (l *lan) run(ctx context.Context) {
 	workers.Go(func() { l.outlet.run(ctx) })
 	workers.Go(func() { l.out.run(ctx, func(j job) { l.emit(ctx, j) }) })
 	workers.Go(func() {
-		every(ctx, repeatTime, func() {
+		l.repeatAlerts(ctx, func(alerts []job) {
 			l.mu.Lock()
 			first := l.rank(false) == 0
 			l.mu.Unlock()
-			for _, j := range l.activeAlerts() {
+			for _, j := range alerts {
 				if first {
 					l.queue(j)
 				}
@@ -122,7 +122,7 @@ func (l *lan) run(ctx context.Context) {
 	})
 	workers.Go(func() {
 		every(ctx, lookTime, func() {
-			id := l.look(ctx, l.group)
+			id, _ := l.look(ctx, l.group)
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.id = id

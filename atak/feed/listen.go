@@ -40,7 +40,7 @@ func (f *Feed) listen(ctx context.Context) error {
 	}
 	gateway := func() *intake {
 		g := f.Node.Gateway(f.Group, nil)
-		workers.Go(func() { every(ctx, lookTime, func() { f.look(ctx, g) }) })
+		workers.Go(func() { f.reportFaults(ctx, g) })
 		return start(ctx, g)
 	}
 	if f.Way == UDP {
@@ -214,11 +214,13 @@ func (h *holders) serve(ctx context.Context, raw net.Conn) {
 	served, stop := context.WithCancel(ctx)
 	defer stop()
 	watch.Go(func() { // close the connection if its certificate is withdrawn
-		every(served, lookTime, func() {
-			if _, _, err := in.group.Look(served); err != nil && served.Err() == nil {
+		follow(served, in.group, func() error {
+			_, _, err := in.group.Look(served)
+			if err != nil && served.Err() == nil {
 				refuse(in.group.Reason(err), err.Error())
 				raw.Close()
 			}
+			return err
 		})
 	})
 	in.serve(served, conn)

@@ -8,6 +8,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/stream"
+	"outrider/mesh/wake"
 )
 
 const repeatTime = 5 * time.Second // time between repetitions of an alert; clients drop an alert that is not repeated
@@ -17,7 +18,8 @@ const repeatTime = 5 * time.Second // time between repetitions of an alert; clie
 // group.
 type outlet struct {
 	*intake
-	out *lane // rate-limited queue of events to export
+	out    *lane       // rate-limited queue of events to export
+	raised wake.Signal // an alert became active
 
 	mu     sync.Mutex
 	heard  memory[digest, heard]  // imported events, by uid
@@ -94,6 +96,7 @@ func (o *outlet) prepareExport(w Word) (job, bool) {
 	delete(o.alerts, j.UID)
 	if isAlert(&j.Event) && j.Type != cancelType && len(o.alerts) < MaxTracks {
 		o.alerts[j.UID] = j
+		o.raised.Notify()
 	}
 	last, _ := o.sent.get(thing)
 	o.sent.set(thing, version)
@@ -112,6 +115,27 @@ func (o *outlet) activeAlerts() (out []job) {
 		out = append(out, j)
 	}
 	return out
+}
+
+// repeatAlerts passes the active alerts to send, immediately and then every repeatTime, until ctx
+// ends. It sleeps while there are none.
+func (o *outlet) repeatAlerts(ctx context.Context, send func([]job)) {
+	began := time.Now()
+	for ctx.Err() == nil {
+		raised := o.raised.Next()
+		if alerts := o.activeAlerts(); len(alerts) > 0 {
+			send(alerts)
+		} else {
+			select {
+			case <-raised:
+			case <-ctx.Done():
+			}
+		}
+		select {
+		case <-time.After(repeatTime - time.Since(began)%repeatTime):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // queue queues a job for export.

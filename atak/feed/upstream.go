@@ -46,7 +46,10 @@ func (f *Feed) upstream(ctx context.Context) {
 	}
 	workers.Go(func() { o.run(ctx) })
 	workers.Go(func() { // keeps the gateway user's session open, or no events would arrive
-		every(ctx, lookTime, func() { _, _, _ = o.group.Look(ctx) })
+		follow(ctx, o.group, func() error {
+			_, _, err := o.group.Look(ctx)
+			return err
+		})
 	})
 	f.persist(ctx, o.connect)
 }
@@ -88,10 +91,10 @@ func (o *outlet) connect(ctx context.Context) error {
 				writeAll(ctx, events, write)
 			})
 		}
-		workers.Go(func() { every(ctx, lookTime, func() { o.look(ctx, o.group) }) })
+		workers.Go(func() { o.reportFaults(ctx, o.group) })
 		workers.Go(func() {
-			every(ctx, repeatTime, func() {
-				for _, j := range o.activeAlerts() {
+			o.repeatAlerts(ctx, func(alerts []job) {
+				for _, j := range alerts {
 					o.export(j, true)
 				}
 			})
