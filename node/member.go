@@ -12,6 +12,7 @@ import (
 	"outrider/media/cascade"
 	"outrider/mesh"
 	"outrider/mesh/identity"
+	"outrider/mesh/wake"
 	"outrider/node/admin"
 	"outrider/node/archive"
 	"outrider/node/border"
@@ -97,6 +98,7 @@ type member struct {
 	fleet    *fleet.Manager
 	eraser   *capture.Eraser
 
+	conditions  wake.Signal // see followConditions
 	hosted      directory.Guarded
 	secrets     *trust.Secrets
 	rotation    *trust.Rotation
@@ -136,6 +138,8 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 		g.Go(func() error { return n.retryJournal(ctx) })
 	}
 	g.Go(func() error { return n.time.KeepFloor(ctx) })
+	g.Go(func() error { n.clock.WatchSteps(ctx, n.systemClock); return nil })
+	g.Go(func() error { return n.followConditions(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
 	g.Go(func() error { return n.activity.Run(ctx) })
 	g.Go(func() error { return releaseStartupMemory(ctx) })

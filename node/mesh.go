@@ -134,7 +134,7 @@ func (n *member) newUplink() *uplink.Uplink {
 
 func (n *member) newGateways() *gateway.Service {
 	return gateway.New(gateway.Deps{
-		Key: n.home.Key(), Preset: n.root.Preset(), Agent: n.agent, Trust: n.neighbours(), Secrets: n.roster.Secrets, Roster: n.roster.Changed,
+		Key: n.home.Key(), Preset: n.root.Preset(), Agent: n.agent, Trust: n.neighbours(), Secrets: n.roster.Secrets, Roster: n.conditions.Next,
 		Member:  func(id identity.NodeID) bool { _, ok := n.roster.Node(id); return ok },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
 		OnLinks: n.onLinks, Now: n.clock.Now, Wake: n.reach.News, Log: n.log,

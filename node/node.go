@@ -84,6 +84,8 @@ type Node struct {
 	process   *monitor.Process
 	figures   *figures.Figures
 
+	systemClock bool // clock reads the kernel's real time
+
 	asked  sync.RWMutex // held for reading while the member is asked for figures
 	member *member      // nil before the node has met its network, and after its end
 }
@@ -93,12 +95,13 @@ func New(o Options) *Node {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	systemClock := o.Around.Now == nil && o.Around.Links == nil // fake links may run in virtual time
 	o.Around = o.Around.withDefaults()
 	block := func(id identity.NodeID, blocked bool) error { return admin.Sorted(o.Home.SetBlocked(id, blocked)) }
 	return &Node{
 		home: o.Home, cfg: o.Config, version: o.Version, web: o.Web, log: o.Log, around: o.Around, box: o.Box, erase: o.Erase, started: time.Now(),
 		clock: clocks.New(o.Home.Clock(o.Around.Now), o.Around.Synced, clocks.Look), gate: reach.NewGate(o.Home.Blocked(), block), near: reach.NewNear(),
-		hub: api.NewHub(), adminInterval: 5 * time.Second,
+		hub: api.NewHub(), adminInterval: 5 * time.Second, systemClock: systemClock,
 	}
 }
 

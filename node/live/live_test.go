@@ -25,7 +25,7 @@ func TestSharesAreCheckedOnlyAfterAnEvent(t *testing.T) {
 		c, unlocked := new(countedChat), make(chan struct{})
 		w := New(Deps{Chat: c, Unlocked: unlocked})
 		wantOneRound := func(after string) {
-			time.Sleep(time.Hour)
+			time.Sleep(time.Hour) // virtual time, in which polling would show
 			if got := c.rounds.Swap(0); got != 1 {
 				t.Errorf("after %s: got %d rounds in an hour, want 1", after, got)
 			}

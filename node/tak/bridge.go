@@ -68,8 +68,11 @@ type Deps struct {
 	Expiry *credentials.Expiry
 	Issued func(identity.UserID)
 
-	// RosterChanged returns a channel that is closed at the next change of Roster. If it is nil, Roster is polled.
-	RosterChanged func() <-chan struct{}
+	// Changed returns a channel that is closed when the roster or a policy changes, a user logs in, or
+	// the clock is set. If it is nil, these are polled.
+	Changed func() <-chan struct{}
+	// GraceEnds returns the times at which a user's single sign-on may run out. It is required with Changed.
+	GraceEnds func(identity.UserID) []time.Time
 }
 
 // Users lists the users whose keys are stored on this node.
@@ -123,7 +126,7 @@ func New(d Deps) (*Bridge, error) {
 		Stream: stream.String(), HTTPS: https.String(), Version: d.Version, ShareWith: d.Settings.ATAK.ShareWith,
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
 		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now, Listen: d.Listen,
-		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask, Align: sleep.Aligned,
+		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask, Align: sleep.Aligned, Changed: d.Changed,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.bridge.Store(b)

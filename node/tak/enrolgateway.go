@@ -45,6 +45,7 @@ func (b *Bridge) Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClie
 	serial, _ := hex.DecodeString(g.cred.Serial) // NewCredential wrote valid hex
 	made := g.client()
 	made.Gateway = true
+	defer b.Regroup(g.user) // the feeds look for their groups again
 	return made.Wire(), b.keepGateway(slices.Concat(g.user[:], serial, g.cred.Secret[:]))
 }
 

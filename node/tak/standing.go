@@ -13,14 +13,17 @@ import (
 // watchTime is the longest that a revoked or frozen user stays connected.
 const watchTime = time.Second
 
-// watch calls check every watchTime while the bridge holds the keys of a user who needs it.
+// watch calls check every watchTime while the bridge holds the keys of a user who has lost their standing.
 func (b *Bridge) watch(ctx context.Context, check func(context.Context)) {
+	refused := func(user identity.UserID) bool { return b.node.Changed == nil || !b.inGoodStanding(user) }
 	for ctx.Err() == nil {
 		var changed <-chan struct{}
-		if b.node.RosterChanged != nil {
-			changed = b.node.RosterChanged()
+		if b.node.Changed != nil {
+			changed = b.node.Changed()
 		}
-		if slices.ContainsFunc(b.node.Unlocks.heldByBridge(), b.needsCheck) {
+		held := b.node.Unlocks.heldByBridge()
+		expiry := b.nextExpiry(held) // first, so that no deadline passes between the two
+		if slices.ContainsFunc(held, refused) {
 			if sleep.For(ctx, sleep.Aligned(watchTime)) {
 				check(ctx)
 			}
@@ -28,17 +31,33 @@ func (b *Bridge) watch(ctx context.Context, check func(context.Context)) {
 		}
 		select {
 		case <-changed:
+		case <-expiry:
 		case <-b.opened:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// needsCheck reports whether a user has lost their standing, or can lose it without an event.
-// That of a guest or a user with single sign-on ends by the node's clock.
-func (b *Bridge) needsCheck(user identity.UserID) bool {
-	u, _ := b.node.Roster.User(user)
-	return b.node.RosterChanged == nil || u.Roles&identity.RoleGuest != 0 || sso.Enrolled(user) || !b.inGoodStanding(user)
+// nextExpiry fires when a guest's certificate or a single sign-on may next run out. It is nil if none will.
+func (b *Bridge) nextExpiry(users []identity.UserID) <-chan time.Time {
+	if b.node.Changed == nil {
+		return nil
+	}
+	var ends []time.Time
+	for _, user := range users {
+		if u, _ := b.node.Roster.User(user); u.Roles&identity.RoleGuest != 0 {
+			ends = append(ends, u.Until, u.Until.Add(identity.Grace)) // by a trusted clock, and by any other
+		}
+		if sso.Enrolled(user) {
+			ends = append(ends, b.node.GraceEnds(user)...)
+		}
+	}
+	now := b.node.Now()
+	ends = slices.DeleteFunc(ends, func(end time.Time) bool { return !end.After(now) })
+	if len(ends) == 0 {
+		return nil
+	}
+	return time.After(slices.MinFunc(ends, time.Time.Compare).Sub(now))
 }
 
 // dropRefused disconnects users for whom the bridge may no longer act.

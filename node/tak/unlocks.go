@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/wake"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/internal/httpd"
@@ -19,6 +20,7 @@ import (
 type Unlocks struct {
 	lock   func(identity.UserID)
 	bridge atomic.Pointer[Bridge] // the current bridge, whose clients Shut disconnects
+	logins wake.Signal
 
 	mu        sync.Mutex
 	heldByAPI map[identity.UserID]bool // users whose keys an API session holds
@@ -31,6 +33,9 @@ type Unlocks struct {
 func NewUnlocks(lock func(identity.UserID)) *Unlocks {
 	return &Unlocks{lock: lock, heldByAPI: make(map[identity.UserID]bool), tak: make(map[identity.UserID]int), barred: make(map[identity.UserID]bool)}
 }
+
+// LoggedIn returns a channel that is closed at the next login, which undoes Shut.
+func (u *Unlocks) LoggedIn() <-chan struct{} { return u.logins.Next() }
 
 // Shut locks a user's keys, whoever holds them, until the next login.
 func (u *Unlocks) Shut(user identity.UserID) {
@@ -110,6 +115,7 @@ func (c countedChat) Login(ctx context.Context, name string, password []byte) (h
 	if err != nil {
 		return nil, err
 	}
+	defer c.unlocks.logins.Notify()
 	user := u.Self().ID
 	c.unlocks.mu.Lock()
 	raced := c.unlocks.drops != drops

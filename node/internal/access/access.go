@@ -112,6 +112,12 @@ func (g *Guard) Admit(user identity.UserID) error {
 	return errSignOn
 }
 
+// GraceEnds returns the times at which Admit may begin to refuse a user with single sign-on.
+func (g *Guard) GraceEnds(user identity.UserID) []time.Time {
+	grace := g.Rules(user).SSOGrace
+	return []time.Time{g.confirmedAt(user).Add(grace), g.node.Roster.SignedOn(user).Add(grace)}
+}
+
 // Confirm starts a hosted user's grace period. Their next login records it for their other nodes.
 func (g *Guard) Confirm(user identity.UserID) {
 	now := g.node.Now().Truncate(time.Second)

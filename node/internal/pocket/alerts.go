@@ -77,22 +77,22 @@ func (a *alerts) wake() {
 }
 
 // stableFor returns how long the last result of [alerts.of] holds unless a change is announced.
-// It is 0 while a confirmation is not yet due, because the node's clock may be set meanwhile.
 func (a *alerts) stableFor(user identity.UserID) time.Duration {
 	in := a.inboxOf(user)
 	in.reading.Lock()
 	defer in.reading.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for cause := range in.due {
+	stable := rereadAfter - time.Since(in.read)
+	for cause, due := range in.due {
 		if _, raised := in.standing[cause]; !raised {
-			return 0
+			stable = min(stable, due.Sub(a.now()))
 		}
 	}
 	if in.partial {
 		return 0
 	}
-	return max(0, rereadAfter-time.Since(in.read))
+	return max(0, stable)
 }
 
 func (a *alerts) update(user identity.UserID, u chat.Update) {

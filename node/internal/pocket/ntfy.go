@@ -43,8 +43,9 @@ var priorities = map[string]int{"EMERGENCY": 5, "FLASH": 5, "IMMEDIATE": 4, "CAL
 type topic struct {
 	token, id, language string
 
-	after  string // the id of the last alert sent
-	notice string // PAUSED or ENDED, once the phone has been told
+	after  string    // the id of the last alert sent
+	notice string    // PAUSED or ENDED, once the phone has been told
+	paused time.Time // when the notice became PAUSED
 
 	stable  time.Duration   // how long it needs no check unless a change is announced
 	session <-chan struct{} // closed when the token's session ends
@@ -198,14 +199,18 @@ func (s *Service) news(r *httpd.Request, topics []*topic) (events []ntfyEvent) {
 
 // unsent checks the token again, and says once when alerts stop.
 func (s *Service) unsent(r *httpd.Request, t *topic) (list []alert) {
-	t.stable = 0 // no event says that a refusal has ended
+	t.stable = 0
 	c, err := s.admit(r, "ntfy", t.token)
 	if err == nil {
 		list, err = s.alerts.of(r.Context(), c.Caller)
 	}
 	if err != nil {
 		told := t.notice
+		if told == "" {
+			t.paused = time.Now()
+		}
 		t.notice = "PAUSED"
+		t.stable = time.Since(t.paused) // an event ends a refusal; other failures are retried with backoff
 		if c.id == "" {
 			t.notice = "ENDED"
 			t.stable = rereadAfter

@@ -65,6 +65,9 @@ func (s *Service) Update(user identity.UserID, u chat.Update) { s.alerts.update(
 // CallChanged notes that the result of Deps.Ringing may have changed. It does not block.
 func (s *Service) CallChanged() { s.alerts.wake() }
 
+// ConditionsChanged notes that a user's access may have changed, or the clock was set. It does not block.
+func (s *Service) ConditionsChanged() { s.alerts.wake() }
+
 // Routes returns the endpoints of this package.
 func (s *Service) Routes() (t httpd.Table) {
 	apps, location := httpd.PerItem("phone-apps"), httpd.PerItem("location")

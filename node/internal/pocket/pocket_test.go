@@ -90,10 +90,10 @@ func TestBacklogSendsItsFirstAndNewestFix(t *testing.T) {
 		for age := 50 * time.Second; age > 0; age -= time.Second {
 			report(-age, nil)
 		}
-		time.Sleep(2 * time.Minute)
-		report(-time.Minute, nil) // out of order
-		report(time.Hour, nil)    // a wrong clock must not block later fixes
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute) // virtual time, past the least interval between fixes
+		report(-time.Minute, nil)   // out of order
+		report(time.Hour, nil)      // a wrong clock must not block later fixes
+		time.Sleep(time.Minute)     // virtual time, past that interval again
 		report(3*time.Minute, nil)
 		var got []string
 		for len(sent) > 0 {

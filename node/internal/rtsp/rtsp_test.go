@@ -273,7 +273,7 @@ func TestViewersThatFillALinkAreShedNewestFirst(t *testing.T) {
 		}
 		g := congestion{paused: map[netip.Addr]time.Time{}}
 		for i, want := range [][]*client{nil, nil, clients[1:3], nil} {
-			time.Sleep(reviewPeriod)
+			time.Sleep(reviewPeriod) // virtual time, in which the writes stall
 			if got := g.shed(clients, time.Now()); !slices.Equal(got, want) {
 				t.Errorf("review %d sheds %v, want %v", i, got, want)
 			}
