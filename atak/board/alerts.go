@@ -163,10 +163,26 @@ func (o *Objects) repeatAlerts() {
 		}
 		o.confirm(a)
 		if e, ok := o.Object(a.Item); ok {
+			o.followDevice(a.Item, &e)
 			for _, c := range o.Desk.Screens() {
 				showObject(c, uid, e)
 			}
 		}
+	}
+}
+
+// followDevice moves an emergency to a later fix of the device that raised it. The mesh does not
+// carry the device's own repetitions, so the alert would otherwise stay behind the person. An alert
+// about a place, such as a geofence's, does not move.
+func (o *Objects) followDevice(it Item, shown *cot.Event) {
+	_, raised := pick([]Item{it})
+	if o.Locate == nil || raised == nil || !strings.HasPrefix(raised.Type, "b-a-o-") {
+		return
+	}
+	at, ok := o.Locate(it.Author.ID, raised.Find("link").Attr("uid"))
+	hasFix := ok && (at.Lat != 0 || at.Lon != 0)
+	if hasFix && at.Time.After(raised.Time) && at.Time.After(it.Changed) {
+		shown.Point = cot.Point{Lat: at.Lat, Lon: at.Lon, HAE: at.HAE, CE: at.CE, LE: cot.Unknown}
 	}
 }
 

@@ -53,6 +53,8 @@ type Objects struct {
 	// AsPerson, if not nil, is offered each object first. It returns true if it has shown the object
 	// as a person's track. See People.Moved for newcomer.
 	AsPerson func(ctx context.Context, author PersonID, e cot.Event, newcomer Screen) bool
+	// Locate, if not nil, is People.Locate. It lets an alert follow the device that raised it.
+	Locate func(of PersonID, device string) (Position, bool)
 
 	mu       sync.Mutex
 	origins  map[string]origin          // the client that sent each object, by uid
