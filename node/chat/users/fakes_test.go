@@ -69,8 +69,7 @@ func (a agent) Watch(add, remove []identity.Tag) {
 		return
 	}
 	svc := a.n.svc
-	go func() {
-		time.Sleep(time.Millisecond)
+	time.AfterFunc(time.Millisecond, func() { // a sleeping goroutine would fail a test that ends meanwhile
 		a.n.mu.Lock()
 		defer a.n.mu.Unlock()
 		for _, ev := range found {
@@ -78,7 +77,7 @@ func (a agent) Watch(add, remove []identity.Tag) {
 				a.n.tell(ev)
 			}
 		}
-	}()
+	})
 }
 
 // WatchArchive is what the agent does for a compliance reader.
