@@ -191,7 +191,8 @@ func (d Device) install(rename func(from, to string) error) error {
 		return err
 	}
 	for _, e := range entries {
-		if name := e.Name(); name != stateFile && name != "lock" {
+		// The file "place" describes the lock that stays behind. With it, the node would take itself for a copy.
+		if name := e.Name(); name != stateFile && name != "lock" && name != "place" {
 			if err := rename(d.path("ready", name), filepath.Join(d.Dir, name)); err != nil {
 				return err
 			}
