@@ -8,7 +8,12 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/node/internal/layout"
 )
+
+// maxSystemUID is the highest user ID that distributions give to a service's account.
+const maxSystemUID = 999
 
 // AsOwner makes a root process switch to the account that owns the data directory, so that the
 // service can read the files that it creates there. The switch is permanent and affects the
@@ -21,7 +26,7 @@ func AsOwnerWithDevice(dir, tpm string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	st, err := os.Stat(dir)
+	st, err := os.Stat(ownedDir(dir))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // the directory will belong to root
 	}
@@ -43,6 +48,19 @@ func AsOwnerWithDevice(dir, tpm string) error {
 		return fmt.Errorf("act as the owner of %s (user %d): %w", dir, uid, err)
 	}
 	return nil
+}
+
+// ownedDir returns the directory whose owner root must become to work in dir. A service can
+// remove its encrypted subdirectory or replace it with a link at any time, which would keep the
+// process root. So the parent decides, whatever it contains now. In a person's folder, a
+// directory of that name may be the whole data directory of another account.
+func ownedDir(dir string) string {
+	var parent unix.Stat_t
+	err := unix.Stat(filepath.Dir(dir), &parent)
+	if err == nil && filepath.Base(dir) == layout.Encrypted && parent.Uid != 0 && parent.Uid <= maxSystemUID {
+		return filepath.Dir(dir)
+	}
+	return dir
 }
 
 // AllowLocking removes the limit on locked memory. Call it before giving up root.
