@@ -174,6 +174,9 @@ func (m Manager) save(ctx context.Context, h Hotspot) error {
 	if err := keep.Replace(m.file(), []byte(h.profile())); err != nil {
 		return err
 	}
+	if err := m.saveDNS(h); err != nil {
+		return err
+	}
 	_, err := m.run(ctx, "connection", "load", m.file())
 	return err
 }
