@@ -14,6 +14,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
+	"outrider/node/outrider/internal/hotspot"
 	"outrider/node/outrider/internal/provision"
 )
 
@@ -66,11 +67,12 @@ func serveRedirect(ctx context.Context, a *cli.App, address string) error {
 		_ = a.Emit(map[string]string{"listen": l.Addr().String()}) // a lost line is kept in a.WriteErr
 	}
 	port := strconv.Itoa(int(c.PagePort()))
-	return listen.Listeners{Pages: []listen.Page{{Listener: l}}}.Serve(ctx, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	redirect := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Still plain HTTP: the node knows whether the browser needs its CA first.
 		to := url.URL{Scheme: "http", Host: r.Host, Path: r.URL.Path, RawQuery: r.URL.RawQuery}
 		to.Host = net.JoinHostPort(to.Hostname(), port)
 		w.Header().Set("Connection", "close")
 		http.Redirect(w, r, to.String(), http.StatusFound)
-	}))
+	})
+	return listen.Listeners{Pages: []listen.Page{{Listener: l}}}.Serve(ctx, hotspot.AnswerChecks(redirect))
 }
