@@ -149,12 +149,11 @@ func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, c
 			sentences.networkCAURL = sharedPath[1:] + "/"
 		}
 	}
+	guides := allGuides(sentences)
 	values := map[string]any{
 		"Style": template.CSS(style), "Words": sentences, "Fingerprint": lines(ca.Fingerprint()), "Pages": pages(),
 		"Whole": ca.Shared(), "Exact": !ca.Shared() && ca.scope.Exact, "Replaced": sentences.replacedCA, "Other": sentences.networkCAURL,
-		"First": ca == h.CA && h.First != nil,
-		// Relative, because this page is also served under the web app's /install/.
-		"DER": PathDER[1:], "PEM": PathPEM[1:], "Profile": PathProfile[1:],
+		"First": ca == h.CA && h.First != nil, "Guides": guides, "Detected": detect(guides, r.UserAgent()),
 	}
 	var b bytes.Buffer
 	if err := installPage.Execute(&b, values); err != nil {

@@ -10,7 +10,6 @@ import (
 
 // commands are what the instructions ask people to type, in every language.
 var commands = map[string]string{
-	"console":  "outrider web",
 	"hashfile": "certutil -hashfile outrider-ca.crt SHA256",
 	"openssl":  "openssl x509 -noout -fingerprint -sha256 -in outrider-ca.pem",
 	"nssdb":    "certutil -d sql:$HOME/.pki/nssdb -A -t C,, -n outrider -i outrider-ca.pem",
@@ -47,7 +46,7 @@ func (w words) placeholderHTML(name string) string {
 	case "old":
 		return html.EscapeString(w.replacedCA)
 	case "thumbprint":
-		return `<code id="thumbprint">` + html.EscapeString(w.ca.Thumbprint()) + "</code>"
+		return code(w.ca.Thumbprint())
 	case "hash":
 		return code(strings.ToLower(strings.ReplaceAll(w.ca.Fingerprint(), ":", "")))
 	case "link":
