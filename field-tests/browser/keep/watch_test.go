@@ -235,6 +235,7 @@ func TestPhoneAppIsConnectedAndEndedOnThePage(t *testing.T) {
 	judge(s, "apps-form")
 	confirm(s, "app", scenario.UserPassword)
 	s.Shows("#app-address", alice.PageURL())
+	s.Shows("#app-configure", "Set up OwnTracks")
 	judge(s, "apps-address")
 	address := rig.Eval[string](s, `document.querySelector('#app-address').textContent`)
 	report := func(want int) {

@@ -8,6 +8,7 @@ import { forbidden, state } from '../model.mjs';
 import { copy } from '../talk/copy.mjs';
 import { announce, choice, dialog, iconButton, nameText } from '../ui/parts.mjs';
 import { forbiddenBy, passwordForm } from './forms.mjs';
+import { settingsLinks } from './trackers.mjs';
 
 export { prepare } from './watch.mjs';
 
@@ -42,7 +43,9 @@ function form(app, created) {
 /** @param {App} app @param {string} token */
 function settings(app, token) {
   const address = `${location.origin}/v1/${app.id}`;
-  return [h('p', t(`apps.how.${app.id}`)),
+  const configure = () => location.assign(settingsLinks[app.id](`${address}/${token}`));
+  return [app.tracks && [h('p', h('button', { type: 'button', class: 'button primary wide', id: 'app-configure', onclick: configure }, t('apps.configure', { app: app.name }))), h('p', t('apps.configure.what'))],
+    h('p', { class: app.tracks && 'quiet' }, t(`apps.how.${app.id}`)),
     app.tracks ? copyable('app-address', t('apps.address'), `${address}/${token}`) : [copyable('app-topic', t('apps.topic'), token), copyable('app-address', t('apps.address'), address)],
     h('p', { class: 'quiet' }, t('apps.once'))];
 }
