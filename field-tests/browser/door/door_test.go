@@ -271,6 +271,7 @@ func TestN04HandoutOpensAndShuts(t *testing.T) {
 	info := cli[pageInfo](t, box, "", "page", "--ca-for", "5m")
 	p := phone(t, nil, nil)
 	must(t, p.Show(handout, "the instructions", `document.querySelector('#fingerprint')`))
+	must(t, p.Click("#about summary"))
 	shown, err := browser.Eval[string](p, `document.querySelector('#fingerprint').innerText.replace(/[^0-9A-F:\n]/g, '')`)
 	if err != nil || !strings.Contains(strings.ReplaceAll(strings.ReplaceAll(shown, "\n", ":"), "::", ":"), info.CA.SHA256) {
 		t.Errorf("the page shows %q, the console %s (%v)", shown, info.CA.SHA256, err)
@@ -393,6 +394,7 @@ func TestP04SheetAndPasswordOnThePage(t *testing.T) {
 
 	lost := phone(t, fetchCA(t, box), nil)
 	must(t, lost.Show(secure, "the login", loginScreen))
+	must(t, lost.Click("#login-more"))
 	must(t, lost.Click("#login-door"))
 	must(t, lost.Wait("the door", `document.querySelector('#door-restore')`))
 	must(t, lost.Click("#door-restore"))

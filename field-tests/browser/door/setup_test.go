@@ -97,23 +97,16 @@ func (h handset) text(selector string) string {
 	return rig.Eval[string](h.Screen, rig.Visible(selector, "")+`.textContent`)
 }
 
-// scanLabel renders the node's label, and follows its QR code.
-func (h handset) scanLabel(n boxedNode) {
-	h.TB.Helper()
-	label, err := n.CLI(n.t.Context(), "", "setup", "code", "--label")
-	h.Must(err)
-	rig.Eval[bool](h.Screen, `document.documentElement.innerHTML = `+strconv.Quote(label)+`, true`)
-	h.Fits("setup-label")
-	h.open(h.Scan("svg"), "#setup-code")
-}
-
 // A printed invitation is a photo of its QR code, the text in that, and its password.
 type printed struct{ photo, link, password string }
 
 func (h handset) invite(name string) printed {
 	h.TB.Helper()
-	h.Tap("#invite-one", "")
+	h.Tap("#start-invite", "")
 	h.submit("invite", "invite-name", name)
+	h.Shows("dialog .qr", "")
+	h.Fits("invitation-made")
+	h.Tap("#link-secret summary", "")
 	v := printed{filepath.Join(h.TB.TempDir(), "photo.png"), h.Scan("dialog .qr"), h.text("#link-password")}
 	shot, err := h.Photograph("dialog .qr")
 	h.Must(errors.Join(err, os.WriteFile(v.photo, shot, 0o600)))
@@ -185,42 +178,68 @@ func TestFromBoxedNodesWithPhonesOnly(t *testing.T) {
 	var forBob, forCarol, forDave printed
 	var alicePackage, bobPackage []byte
 	var aliceTAK, bobTAK *takclient.Client
-	follow(t, "From two new nodes to a file in ATAK", 10,
-		func() { alice = newHandset(t, alpha.ca()) },
+	var first, second label
+	var phrase string
+	connect := func(n boxedNode) (handset, label) { // nobody types an address
+		h := newHandset(t, nil)
+		l := h.readLabel(n)
+		n.checkConnectivity()
+		h.open(l.address, "#open")
+		return h, l
+	}
+	follow(t, "From two new nodes to the first message", 10,
+		func() { alice, first = connect(alpha) },
 		func() {
-			alice.scanLabel(alpha)
+			alice.Tap("#systems > summary", "")
+			alice.Tap("#systems details summary", "Android")
+			rig.Eval[bool](alice.Screen, `document.querySelector('#systems .get').scrollIntoView(), true`)
+			alice.Fits("certificate")
+			alice = alice.trust(t, "#setup-code")
+		},
+		func() {
 			alice.Judge("setup-code")
-			alice.submit("setup-check")
-			alice.Shows("#setup-create", "")
-			alice.Judge("setup-choice")
-			alice.Tap("#setup-create", "")
-			alice.Tap("#setup-atak", "")
-			alice.Judge("setup-create")
-			narrow(t, alice.Page)
-			alice.submit("setup", "setup-network", "eagle", "setup-admin", scenario.AdminPassword, "setup-admin-again", scenario.AdminPassword,
-				"setup-name", "alice", "door-password", scenario.UserPassword, "door-again", scenario.UserPassword)
-			alice.Shows(".door-sheet li:nth-child(24)", "")
-			alice.Judge("setup-phrase")
-			alice.submit("setup-words")
-			must(t, alice.Wait("the chats", insideScreen))
+			alice.Tap("#setup-scan", "")
+			alice.Shows("#scan-status", "")
+			must(t, alice.Choose("#scan-photo", first.photo))
+			alice.createNetwork(t)
 		},
+		func() { phrase = alice.writeDownPhrase() },
 		func() {
-			alice.open("/admin/", "input[type=password]:focus")
-			must(t, alice.Press(scenario.AdminPassword+"\r"))
+			alice.Shows("#checklist", "0 of 5 done")
+			alice.Judge("checklist")
 			forBob, forCarol, forDave = alice.invite("bob"), alice.invite("carol"), alice.invite("dave")
-			alice.open("/c/?setup", "#shell") // the setup page is gone
 		},
-		func() { bob = newHandset(t, bravo.ca()) },
+		func() { bob, second = connect(bravo) },
+		func() { bob = bob.trust(t, "#setup-code") },
 		func() {
-			bob.open("http://"+bravo.IP, "#setup-code")
-			bob.submit("setup-check", "setup-code", bravo.code())
+			bob.open(second.link, "#setup-join") // with the camera app
 			bob.Tap("#setup-join", "")
-			bob.Tap("#setup-atak", "")
 			bob.scanInvitation(forBob)
 			bob.Judge("setup-join")
-			bob.passwords("setup", forBob)
-			must(t, bob.Wait("the chats", insideScreen))
 		},
+		func() {
+			bob.submit("setup", "invitation-password", forCarol.password)
+			bob.Tap("#setup-atak", "")
+			bob.submit("setup", "door-password", scenario.UserPassword, "door-again", scenario.UserPassword)
+			bob.Shows("#setup-error", "invitation password is wrong")
+			bob.submit("setup", "invitation-password", forBob.password)
+			bob.Shows("#setup-submit", "Set up")
+			bob.submit("setup")
+		},
+		func() {
+			bob.Shows("#chat-list", "All hands")
+			bob.Fits("first-chats")
+			bob.Tap("#chat-list a", "All hands")
+			bob.Shows("#chat h1", "All hands")
+			must(t, bob.Send("radio check"))
+		},
+	)
+	alice.finishChecklist(phrase)
+	alice.Shows("#chat-list", "radio check")
+	alice.open("/c/?setup", "#shell") // the setup page is gone
+	must(t, bob.Go("#/chats"))
+
+	follow(t, "From there to a file in ATAK", 5,
 		func() { alicePackage = alice.takPackage() },
 		func() { aliceTAK = alpha.importPackage(alicePackage, "RAVEN") },
 		func() { bobPackage = bob.takPackage() },
@@ -229,17 +248,11 @@ func TestFromBoxedNodesWithPhonesOnly(t *testing.T) {
 	)
 
 	// At bravo, which has no admin key.
-	var ca string
 	follow(t, "From an invitation to the first message", 6,
 		func() { carol = newHandset(t, nil) },
+		func() { carol.open("http://"+bravo.IP, "#open") },
 		func() {
-			carol.open("http://"+bravo.IP, "#fingerprint")
-			ca = rig.Eval[string](carol.Screen, `document.querySelector('a[href$=".pem"]').href`)
-		},
-		func() {
-			app := rig.Eval[string](carol.Screen, `document.querySelector('a[href^="https:"]').href`)
-			carol = newHandset(t, get(t, ca))
-			carol.open(app, "#login-invitation")
+			carol = carol.trust(t, "#login-invitation")
 			carol.Fits("invitation-login")
 		},
 		func() {
@@ -327,7 +340,7 @@ func TestPowerCutInTheMiddleOfSetup(t *testing.T) {
 	h.Shows("main", "backup is restored")
 	r.Login(n.Box, "alice")
 	h.submit("setup-restored")
-	h.Shows("#fingerprint", "") // the restored node's CA is new to this phone
+	h.Shows("#open", "") // the restored node's CA is new to this phone
 
 	// The same backup, unattended.
 	must(t, os.WriteFile(filepath.Join(filepath.Dir(file), "a.toml"), fmt.Appendf(nil, "action = \"restore\"\nbackup = \"old.backup\"\nbackup_password = %q\n", password), 0o600))

@@ -37,7 +37,8 @@ type plan struct {
 	Password       string `json:"password" toml:"password"`
 	Network        string `json:"network" toml:"network"`
 	AdminPassword  string `json:"admin_password" toml:"admin_password"`
-	Harden         bool   `json:"-" toml:"harden"` // the page always does
+	Harden         bool   `json:"-" toml:"harden"`  // the page always does
+	Room           string `json:"room" toml:"room"` // title of a new network's room for everybody; empty for none
 	Link           string `json:"link" toml:"link"`
 	LinkPassword   string `json:"link_password" toml:"link_password"`
 	Backup         string `json:"-" toml:"backup"` // a file beside the plan
@@ -55,6 +56,8 @@ type Result struct {
 
 const maxPassword = 1024 // bytes; the login takes no more
 
+var errLongPassword = fmt.Errorf("setup: a password has at most %d bytes", maxPassword)
+
 // apply builds the node and commits it. The caller is inside fresh.
 func (d Device) apply(ctx context.Context, p plan, archive io.Reader) (Result, error) {
 	defer os.RemoveAll(d.path("work"))
@@ -68,7 +71,7 @@ func (d Device) apply(ctx context.Context, p plan, archive io.Reader) (Result, e
 func (d Device) build(ctx context.Context, p plan, archive io.Reader) (r Result, err error) {
 	switch {
 	case max(len(p.Password), len(p.AdminPassword), len(p.LinkPassword), len(p.BackupPassword)) > maxPassword:
-		err = fmt.Errorf("setup: a password has at most %d bytes", maxPassword)
+		err = errLongPassword
 	case p.Action == "create":
 		r, err = d.fromBlank(ctx, p.create)
 	case p.Action == "join":
@@ -115,14 +118,23 @@ func (d Device) fromBlank(ctx context.Context, f func(context.Context, *home.Hom
 	return f(ctx, h)
 }
 
+// checkFounder checks the name and password of a new network's first user.
+func (p plan) checkFounder() error {
+	if len(p.Password) > maxPassword {
+		return errLongPassword
+	}
+	name := typed.Name(p.Name)
+	if err := home.CheckName(name); err != nil {
+		return err
+	}
+	return deeplink.CheckPassword([]byte(p.Password), name)
+}
+
 func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
 	keys := admin.Of(h)
 	secret := []byte(p.AdminPassword)
 	name := typed.Name(p.Name)
-	if err := home.CheckName(name); err != nil {
-		return r, err
-	}
-	if err := deeplink.CheckPassword([]byte(p.Password), name); err != nil {
+	if err := p.checkFounder(); err != nil {
 		return r, err
 	}
 	if _, err := keys.CreateNetwork(ctx, typed.Name(p.Network), identity.PresetStandard, secret); err != nil {
@@ -132,10 +144,8 @@ func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if p.Harden {
-		if err := harden(ctx, h, secret); err != nil {
-			return r, err
-		}
+	if err := p.signFirstPolicy(ctx, h); err != nil {
+		return r, err
 	}
 	words, err := keys.Sheet(ctx, secret)
 	return Result{User: user.String(), Words: words}, err

@@ -166,9 +166,14 @@ func (s *server) read(r *httpd.Request) (p plan, rest io.Reader, err error) {
 	return p, io.MultiReader(head, r.Body), err
 }
 
+// check verifies the device code and, if they are given, the founder's name and password. The page
+// can thus report a mistake at the step where it was made.
 func (s *server) check(r *httpd.Request) (any, error) {
-	_, _, err := s.read(r)
-	return nil, err
+	p, _, err := s.read(r)
+	if err != nil || p.Action != "create" || p.Name == "" {
+		return nil, err
+	}
+	return nil, api.FolderError(p.checkFounder())
 }
 
 func (s *server) apply(w http.ResponseWriter, r *httpd.Request) error {

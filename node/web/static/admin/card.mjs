@@ -6,6 +6,7 @@ import { label } from '../lib/text.mjs';
 import { get, session } from './calls.mjs';
 import { printKey, qr } from './paper.mjs';
 import { act, actions, field, line, live, named, notice, quiet, sheet } from './parts.mjs';
+import { noteCardPrinted } from './printed.mjs';
 
 /** @typedef {{ urls: string[] | null, fingerprint: string, wifi?: string, wifi_password?: string }} Card */
 /** @typedef {import('./nodes.mjs').ListedNode} ListedNode */
@@ -33,12 +34,14 @@ function editor(s, n, card) {
     const mine = ++turn;
     const value = (/** @type {string} */ text) => h('p', { class: 'secret' }, label(text, 256));
     const page = h('article', { class: 'node-card' }, h('h2', named(n.name), ' · ', named(session.network)),
-      wifi.value ? h('section', { class: 'card-wifi' }, await qr(wifiCode(wifi.value, password.value)), h('h3', t('admin.card.join')), value(wifi.value), value(password.value)) : null,
-      address.value ? h('section', { class: 'card-address' }, await qr(address.value), h('h3', t('admin.card.open')), value(address.value)) : null,
+      wifi.value ? h('section', { class: 'card-wifi' }, await qr(wifiCode(wifi.value, password.value)), h('h3', t('admin.card.join')), value(wifi.value), value(password.value), h('p', t('admin.card.stay'))) : null,
+      address.value ? h('section', { class: 'card-address' }, await qr(address.value), h('h3', t('admin.card.open')), value(address.value), h('p', t('admin.card.then'))) : null,
       h('section', { class: 'card-fingerprint' }, h('h3', t('admin.card.compare')), value(card.fingerprint)));
     if (mine !== turn) return;
     replace(preview, page);
-    replace(print, actions(printKey(s, [page.cloneNode(true)])));
+    const printButton = printKey(s, [page.cloneNode(true)]);
+    if (n.self) printButton.addEventListener('click', noteCardPrinted);
+    replace(print, actions(printButton));
   };
   draw();
   return [address.value ? null : notice(t('admin.card.local')),

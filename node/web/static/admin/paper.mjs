@@ -39,7 +39,7 @@ const cameraLink = (invitation) => (location.origin.startsWith('https://') ? inv
 export async function invitationPage(invitation) {
   return h('article',
     h('section', await qr(cameraLink(invitation)) ?? await qr(invitation.link), h('h2', named(invitation.name)), h('p', t('admin.sheet.link', { network: label(session.network), until: fullTime(invitation.expires) })),
-      h('p', t('admin.sheet.how')), h('p', h('code', 'outrider join --file photo.jpg')), h('p', { class: 'paper-link' }, invitation.link)),
+      h('p', t('admin.sheet.how')), h('p', { class: 'paper-link' }, invitation.link)),
     h('section', h('p', t('admin.sheet.cut')), h('h2', named(invitation.name)), h('p', t('admin.link.password')), h('p', { class: 'secret' }, invitation.password), h('p', t('admin.sheet.destroy'))));
 }
 

@@ -14,7 +14,7 @@ const root = document.getElementById('door');
 /** Shows a screen and gives its first field to type in the keyboard. */
 function show(...parts) {
   replace(root, screen(...parts));
-  root.querySelector('#invitation-scan, input:not([hidden]), textarea:not([readonly])')?.focus();
+  root.querySelector('#invitation-scan, #setup-scan, input:not([hidden]), textarea:not([readonly])')?.focus();
 }
 
 const enter = () => location.replace('/');

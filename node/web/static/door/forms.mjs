@@ -16,10 +16,11 @@ export function screen(title, ...children) {
     h('header', { class: 'brand' }, icon('mesh', 'brand-mark'), h('h1', 'Outrider'), h('p', { class: 'login-where' }, title)), ...children));
 }
 
-/** A form whose action is run with the button held down; what it throws is shown. */
+/** A form whose action is run with the button held down; what it throws is shown. label may be a function. */
 export function form(id, label, fields, action, busy = say('working')) {
+  const caption = () => h('span', typeof label === 'function' ? label() : label);
   const error = h('p', { class: 'error', id: `${id}-error`, role: 'alert' });
-  const button = h('button', { type: 'submit', class: 'button primary wide', id: `${id}-submit` }, h('span', label));
+  const button = h('button', { type: 'submit', class: 'button primary wide', id: `${id}-submit` }, caption());
   const el = h('form', { novalidate: true, id }, ...fields, error, button);
   el.addEventListener('submit', async (e) => {
     e.preventDefault(); // it goes nowhere by itself; the policy forbids it too
@@ -33,7 +34,7 @@ export function form(id, label, fields, action, busy = say('working')) {
       replace(error, icon('warn'), h('span', explain(cause)));
     } finally {
       button.disabled = false;
-      replace(button, h('span', label));
+      replace(button, caption());
     }
   });
   return el;

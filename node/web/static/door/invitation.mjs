@@ -34,9 +34,12 @@ export function invitationFields(link) {
   };
   const source = [h('button', { type: 'button', class: 'button wide', id: 'invitation-scan', onclick: scan }, icon('qr'), h('span', say('invitation.scan'))),
     field(text.id, say('invitation.link'), text)];
+  const check = () => {
+    if (!text.value.trim() || !words.value.trim()) throw mend(say('invitation.missing'));
+  };
   /** @param {(values: {password: string}) => Promise<void>} send */
   const submit = async (send) => {
-    if (!text.value.trim() || !words.value.trim()) throw mend(say('invitation.missing'));
+    check();
     const values = { link: text.value, link_password: words.value, name: name.value, password: password.value(), ...(agree.checked ? { new_key: true } : {}) };
     await send(values).catch((cause) => {
       team.hidden &&= codeOf(cause) !== 'invitation_team';
@@ -44,14 +47,14 @@ export function invitationFields(link) {
       throw cause;
     });
   };
-  return { fields: [link ? null : source, field(words.id, say('invitation.password'), words), ...password.fields, team, newKey], submit };
+  return { invitation: [link ? null : source, field(words.id, say('invitation.password'), words)], account: [...password.fields, team, newKey], check, submit };
 }
 
 /** The form that creates the invited person's account on this node, and logs in. @param {string} link */
 export function invitationForm(link) {
-  const { fields, submit } = invitationFields(link);
+  const { invitation, account, submit } = invitationFields(link);
   return [
-    form('door-form', say('password.set'), [h('p', { class: 'quiet' }, say('invitation.intro', { host: location.hostname })), ...fields], () => submit(async (values) => {
+    form('door-form', say('password.set'), [h('p', { class: 'quiet' }, say('invitation.intro', { host: location.hostname })), invitation, account], () => submit(async (values) => {
       await call('POST', '/invitations/accept', values);
       location.replace('/');
     })),

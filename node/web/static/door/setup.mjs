@@ -1,23 +1,30 @@
 // @ts-check
 // The setup page of a new node: the device code, then create, join or restore.
+import { keep, signed } from '../admin/calls.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { fullTime } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import { call } from './calls.mjs';
 import { MIN_PASSWORD, field, form, mend, newPassword } from './forms.mjs';
 import { codeOf, invitationFields, verbatim } from './invitation.mjs';
+import { stepForm, stepHead } from './steps.mjs';
 import { say } from './words.mjs';
 
 /** @typedef {(title: string, ...parts: unknown[]) => void} Show */
-/** @typedef {(plan: {password?: string} & Record<string, unknown>, backup?: File) => Promise<void>} Send */
-/** @typedef {{fields: unknown[], submit: (send: Send) => Promise<void>}} Action */
+/** @typedef {(plan: {password?: string, admin_password?: string} & Record<string, unknown>, backup?: File) => Promise<void>} Send */
+/** @typedef {{steps: import('./steps.mjs').Step[], count?: number, submit: (send: Send) => Promise<void>}} Action */
 /** @typedef {{file: string, kind: string, lost_bytes: number, size: number}} Loss */
 /** @typedef {{incomplete: boolean, lost: Loss[], unnamed_files: number}} Damage */
 
 const RETRY_MS = 1000;
 const CLOCK_SLACK_MS = 3600000;
+const CREATE_STEPS = 4; // the last shows the recovery phrase
+const DEVICE_CODE = /(?:^|#)DEVICE-(.+)/;
 
 const warning = (/** @type {string} */ text) => h('p', { class: 'notice' }, icon('warn'), h('span', text));
+const hint = (/** @type {string} */ text) => h('p', { class: 'quiet' }, text);
+/** @type {(box: HTMLElement, text: string) => HTMLElement} */
+const option = (box, text) => h('label', { class: 'check', for: box.id }, box, h('span', text));
 
 /**
  * @param {Show} show
@@ -29,56 +36,94 @@ export async function askDeviceCode(show, fragment) {
     location.replace('/');
     return;
   }
-  const code = verbatim('setup-code', { class: 'door-code', autocapitalize: 'characters', maxlength: 64, value: /^DEVICE-(.+)/.exec(fragment)?.[1] ?? '' });
+  const code = verbatim('setup-code', { class: 'door-code', autocapitalize: 'characters', maxlength: 64, value: DEVICE_CODE.exec(fragment)?.[1] ?? '' });
   const link = /^(J5JD|T1I)/.test(fragment) ? `outrider://c/#${fragment}` : '';
-  show(say('setup.title'),
-    Math.abs(Date.parse(about.now) - Date.now()) > CLOCK_SLACK_MS ? warning(say('setup.clock', { time: fullTime(about.now) })) : null,
-    form('setup-check', say('code.next'), [h('p', { class: 'quiet' }, say('setup.intro')), field(code.id, say('setup.code'), code)], async () => {
-      await call('POST', '/setup/check', { code: code.value });
-      chooseAction(show, code.value, link);
-    }));
-}
-
-/** @type {(show: Show, code: string, link: string) => void} */
-function chooseAction(show, code, link) {
-  /** @type {(action: string, parts: Action) => void} */
-  const open = (action, { fields, submit }) => {
-    const atak = h('input', { type: 'checkbox', id: 'setup-atak' });
-    show(say(`setup.${action}`),
-      form('setup', say('setup.start'), [...fields, h('label', { class: 'check', for: atak.id }, atak, h('span', say('setup.atak')))], () => submit(async (plan, backup) => {
-        const made = await call('POST', '/setup', new Blob([JSON.stringify({ ...plan, action, code, atak: atak.checked }), '\n', backup ?? '']));
-        finish(show, made, plan.password ?? '');
-      })),
-      h('div', { class: 'door-more' }, h('button', { type: 'button', class: 'button', id: 'setup-back', onclick: () => chooseAction(show, code, link) }, h('span', say('setup.back')))));
+  const clock = Math.abs(Date.parse(about.now) - Date.now()) > CLOCK_SLACK_MS ? warning(say('setup.clock', { time: fullTime(about.now) })) : null;
+  const scan = async () => {
+    const found = DEVICE_CODE.exec(await (await import('../qr/scan.mjs')).scan(DEVICE_CODE) || '');
+    code.value = found?.[1] ?? code.value;
+    if (found) code.form?.requestSubmit();
+    else code.focus();
   };
-  show(say('setup.title'), Object.entries({ create, join: () => invitationFields(link), restore }).map(([action, parts]) => h('div', { class: 'door-more' },
-    h('button', { type: 'button', class: 'button', id: `setup-${action}`, onclick: () => open(action, parts()) }, h('span', say(`setup.${action}`))),
-    h('p', { class: 'quiet' }, say(`setup.${action}.about`)))));
+  const scanButton = h('button', { type: 'button', class: 'button wide', id: 'setup-scan', onclick: scan }, icon('qr'), h('span', say('setup.scan')));
+  show(say('setup.title'), form('setup-check', say('code.next'), [hint(say('setup.intro')), scanButton, field(code.id, say('setup.code'), code)], async () => {
+    await call('POST', '/setup/check', { code: code.value });
+    chooseAction(show, code.value, link, clock);
+  }, say('setup.working')));
+  if (code.value) code.form?.requestSubmit();
 }
 
-/** @returns {Action} */
-function create() {
+/** @type {(show: Show, code: string, link: string, clockWarning: unknown) => void} */
+function chooseAction(show, code, link, clockWarning) {
+  const atak = h('input', { type: 'checkbox', id: 'setup-atak' });
+  const atakOption = option(atak, say('setup.atak'));
+  /** @type {(action: string, parts: Action) => void} */
+  const open = (action, { steps, count = steps.length, submit }) => {
+    /** @type {Send} */
+    const send = async (plan, backup) => {
+      const made = await call('POST', '/setup', new Blob([JSON.stringify({ ...plan, action, code, atak: atak.checked }), '\n', backup ?? '']));
+      finish(show, made, plan.password ?? '', plan.admin_password ?? '');
+    };
+    show(say(`setup.${action}`), stepForm(steps, count, () => submit(send), () => chooseAction(show, code, link, clockWarning)));
+  };
+  const actions = { create: () => create(code, atakOption), join: () => join(link, atakOption), restore: () => restore(atakOption) };
+  show(say('setup.title'), clockWarning, Object.entries(actions).map(([action, parts]) => h('div', { class: 'door-more' },
+    h('button', { type: 'button', class: 'button setup-choice', id: `setup-${action}`, onclick: () => open(action, parts()) },
+      h('span', say(`setup.${action}`)), h('span', { class: 'quiet' }, say(`setup.${action}.about`))))));
+}
+
+/** @type {(code: string, atakOption: HTMLElement) => Action} */
+function create(code, atakOption) {
   const [network, name] = ['setup-network', 'setup-name'].map((id) => verbatim(id, { maxlength: 64 }));
   const [admin, again] = ['setup-admin', 'setup-admin-again'].map((id) => verbatim(id, { type: 'password' }));
+  const room = h('input', { type: 'checkbox', id: 'setup-room', checked: true });
   const password = newPassword('');
+  const required = (/** @type {HTMLInputElement} */ input) => {
+    if (!input.value.trim()) throw mend(say('setup.names'));
+    return input.value.trim();
+  };
+  const founder = () => ({ name: required(name), password: password.value() });
   return {
-    fields: [field(network.id, say('setup.network'), network), field(admin.id, say('setup.admin'), admin), field(again.id, say('setup.admin.again'), again),
-      field(name.id, say('invitation.name'), name), ...password.fields],
-    submit(send) {
-      if (!network.value.trim() || !name.value.trim()) throw mend(say('setup.names'));
-      if ([...admin.value].length < MIN_PASSWORD || admin.value !== again.value) throw mend(say('setup.admin.rule'));
-      return send({ network: network.value.trim(), admin_password: admin.value, name: name.value.trim(), password: password.value() });
-    },
+    count: CREATE_STEPS,
+    steps: [{
+      title: say('setup.step.network'),
+      fields: [field(network.id, say('setup.network'), network), option(room, say('setup.room')), atakOption],
+      check: () => required(network),
+    }, {
+      title: say('setup.step.account'),
+      fields: [field(name.id, say('invitation.name'), name), hint(say('setup.account.about')), password.fields],
+      check: () => call('POST', '/setup/check', { code, action: 'create', ...founder() }),
+    }, {
+      title: say('setup.step.admin'),
+      fields: [hint(say('setup.admin.about')), field(admin.id, say('setup.admin'), admin), field(again.id, say('setup.admin.again'), again)],
+      check() {
+        if ([...admin.value].length < MIN_PASSWORD || admin.value !== again.value) throw mend(say('setup.admin.rule'));
+      },
+    }],
+    submit: (send) => send({ network: required(network), room: room.checked ? say('setup.room.title') : '', admin_password: admin.value, ...founder() }),
   };
 }
 
-/** @returns {Action} */
-function restore() {
+/** @type {(link: string, atakOption: HTMLElement) => Action} */
+function join(link, atakOption) {
+  const { invitation, account, check, submit } = invitationFields(link);
+  return {
+    steps: [
+      { title: say('setup.step.invitation'), fields: invitation, check, errors: /^(invitation_(?!team)|link_)/ },
+      { title: say('setup.step.account'), fields: [hint(say('setup.account.about')), account, atakOption] },
+    ],
+    submit,
+  };
+}
+
+/** @type {(atakOption: HTMLElement) => Action} */
+function restore(atakOption) {
   const chosen = h('span', say('setup.backup'));
   const file = h('input', { id: 'setup-backup', type: 'file', hidden: true, onchange: () => replace(chosen, file.files[0]?.name ?? say('setup.backup')) });
   const password = verbatim('setup-backup-password', { type: 'password' });
+  const pick = h('button', { type: 'button', class: 'button wide', id: 'setup-pick', onclick: () => file.click() }, chosen);
   return {
-    fields: [file, h('button', { type: 'button', class: 'button wide', id: 'setup-pick', onclick: () => file.click() }, chosen), field(password.id, say('setup.backup.password'), password)],
+    steps: [{ title: say('setup.restore'), fields: [file, pick, field(password.id, say('setup.backup.password'), password), atakOption] }],
     submit(send) {
       if (!file.files.length) throw mend(say('setup.backup'));
       return send({ backup_password: password.value }, file.files[0]);
@@ -97,17 +142,29 @@ function restoreOutcome(damage) {
     damage.unnamed_files ? h('p', say('setup.lost.unnamed', { number: damage.unnamed_files })) : null)];
 }
 
-/** @type {(show: Show, made: {network: string, user_id?: string, words?: string, damage?: Damage}, password: string) => void} */
-function finish(show, { network, user_id: user, words, damage }, password) {
+/** @type {(show: Show, made: {network: string, user_id?: string, words?: string, damage?: Damage}, password: string, adminPassword: string) => void} */
+function finish(show, { network, user_id: user, words, damage }, password, adminPassword) {
   const title = damage?.incomplete ? say('setup.incomplete') : say('setup.done', { network });
   if (!user) { // it has the CA of the backup now; over plain HTTP the node finds out whether this browser has that
     const plain = Object.assign(new URL(location.origin), { protocol: 'http' });
     show(title, form('setup-restored', say('login'), restoreOutcome(damage), () => location.assign(plain)));
     return;
   }
-  const enter = () => logIn(show, title, { user, password });
-  if (!words) enter();
-  else show(title, form('setup-words', say('code.next'), [warning(say('setup.words')), h('ol', { class: 'door-sheet' }, words.split(' ').map((w) => h('li', w)))], enter));
+  if (!words) {
+    logIn(show, title, { user, password }).then(() => location.replace('/'));
+    return;
+  }
+  const phrase = [stepHead(say('setup.step.words'), CREATE_STEPS - 1, CREATE_STEPS), warning(say('setup.words')), h('ol', { class: 'door-sheet' }, words.split(' ').map((w) => h('li', w)))];
+  show(title, form('setup-words', say('setup.words.written'), phrase, async () => {
+    await logIn(show, title, { user, password });
+    await openChecklist(adminPassword);
+  }));
+}
+
+/** Opens the admin page's checklist. If this login fails, that page asks for the password. @param {string} password */
+async function openChecklist(password) {
+  await signed('/admin/session', {}, { password, code: '' }).then(({ token }) => keep(token), () => {});
+  location.replace('/admin/#start');
 }
 
 /** Waits until the node has started and, after a join, has met its network. @type {(show: Show, title: string, login: object) => Promise<void>} */
@@ -120,5 +177,4 @@ async function logIn(show, title, login) {
     if (why === 'busy' && status.textContent !== say('setup.waiting')) replace(status, say('setup.waiting'));
     await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
   }
-  location.replace('/');
 }
