@@ -43,6 +43,7 @@ func TestNarrowWordsAreWhole(t *testing.T) {
 
 	st.must(st.Open(st.s.URL() + "/?lang=de"))
 	st.must(st.Wait("the node's name", `document.querySelector('.login-where').textContent`))
+	st.must(st.Click("#login-more"))
 	if n := eval[int](st, lines("#login-door")); n > 2 {
 		t.Errorf("the way to the one-time code takes %d lines", n)
 	}

@@ -136,6 +136,7 @@ func TestAStolenPasswordIsNoticedAndChanged(t *testing.T) {
 	code := rig.Eval[string](own, `fetch('/v1/linking/code', {method: 'POST', headers: {'X-Outrider': '1'}}).then((r) => r.json()).then((r) => r.code)`)
 	s := rig.Window(t, browser.PageOptions{Width: 360, Height: 740, Mobile: true})
 	s.Must(s.Open(alice.PageURL()))
+	s.Tap("#login-more", "")
 	s.Tap("#login-link", "")
 	s.Shows("#link-code", "")
 	s.Must(s.Fill("#link-code", code))

@@ -51,11 +51,12 @@ function build({ again, why, user }) {
         field('login-password', t('login.password'), password),
         h('label', { class: 'check', for: 'login-show' }, show, h('span', t('login.show'))),
         error, submitButton,
-        h('p', { class: 'login-door' }, button(t('login.link'), () => linking().then((m) => m.redeem(), () => replace(error, t('error.unreachable'))), { kind: 'quiet', id: 'login-link' })),
-        again ? null : h('p', { class: 'login-door' }, h('a', { id: 'login-invitation', class: 'button quiet', href: '/c/#invitation' }, t('door.invitation'))),
-        h('p', { class: 'login-door' }, h('a', { id: 'login-door', class: 'button quiet', href: '/c/' }, t('door.code'))),
-        h('p', { class: 'login-door' }, h('a', { id: 'login-config', class: 'button quiet', href: '/c/#config' }, t('door.config'))),
-        h('p', { class: 'quiet' }, t('login.intro')))));
+        again ? null : h('p', { class: 'login-door' }, h('a', { id: 'login-invitation', class: 'button', href: '/c/#invitation' }, t('door.invitation'))),
+        h('details', h('summary', { id: 'login-more' }, t('login.more')),
+          h('p', { class: 'login-door' }, button(t('login.link'), () => linking().then((m) => m.redeem(), () => replace(error, t('error.unreachable'))), { kind: 'quiet', id: 'login-link' })),
+          h('p', { class: 'login-door' }, h('a', { id: 'login-door', class: 'button quiet', href: '/c/' }, t('door.code'))),
+          h('p', { class: 'login-door' }, h('a', { id: 'login-config', class: 'button quiet', href: '/c/#config' }, t('door.config'))),
+          h('p', { class: 'quiet' }, t('login.intro'))))));
   return { el, name, password, error, submitButton, where };
 }
 
@@ -92,6 +93,7 @@ async function submit(form, signIn, resolve) {
     resolve(result);
   } catch (e) {
     password.select();
+    if (e.code === 'bad_password') form.el.querySelector('details').open = true;
     replace(error, icon('warn'), h('span', errorText(e), e.code === 'bad_password' ? ` ${t('login.elsewhere')}` : ''));
     if (e.retryAfter > 0) await countDown(form, e);
     setBusy(form, null);

@@ -7,7 +7,7 @@ import { currentLanguage, t } from '../lib/i18n.mjs';
 import { withPerson } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
-import { emptyState, hasTwin, iconButton, name, nameText, shortID, standing } from './parts.mjs';
+import { emptyState, hasTwin, iconButton, linkButton, name, nameText, shortID, standing } from './parts.mjs';
 import { compareKey, standingMark } from './person.mjs';
 import { avatar } from './chats.mjs';
 
@@ -35,7 +35,7 @@ export function peopleView() {
 function nothing(wanted, typed) {
   if (state.users === null) return h('p', { class: 'empty' }, t('chats.loading'));
   if (wanted) return h('p', { class: 'empty' }, t('chats.found_none', { what: text.label(typed, 40) }));
-  return emptyState('people', t('people.empty_title'), [t('people.empty'), t('people.invite')]);
+  return emptyState('people', t('people.empty_title'), [t('people.empty'), t('people.invite')], linkButton(t('more.admin'), `/admin/${location.search}#people`, { kind: 'primary', iconName: 'key', id: 'people-admin' }));
 }
 
 function row(u) {
