@@ -313,6 +313,9 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/admin/calls.mjs" {
 			code = strings.ReplaceAll(code, "sessionStorage.", "") // half of a token, for this tab
 		}
+		if name == "static/admin/printed.mjs" {
+			code = strings.ReplaceAll(code, "localStorage.", "") // that the node's card was printed
+		}
 		if name == "static/watch/load.mjs" {
 			code = strings.ReplaceAll(code, "sessionStorage.", "") // that this tab is on watch
 		}

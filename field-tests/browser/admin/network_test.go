@@ -52,7 +52,7 @@ func TestAdminsAreAddedAndRemoved(t *testing.T) {
 	d.Lacks("dialog, #root-make", "")
 
 	// The command that the page names makes a second admin, who is offered what the role allows.
-	d.press("#admin-add", `#admin-role [value="invite"]`)
+	d.press("#admin-add", "dialog summary", `#admin-role [value="invite"]`)
 	command := append(strings.Fields(d.text("#admin-command"))[1:], "--words-file", file(t, words))
 	d.closeSheet()
 	_, err := bob.CLI(bob.Ctx, scenario.AdminPassword+"\n", append(command, "--password-file", "-")...)

@@ -7,6 +7,7 @@ import { icon } from '../lib/icons.mjs';
 import { accessScreen } from './access.mjs';
 import { adminsScreen } from './admins.mjs';
 import { call, get, is, keep, session, signed } from './calls.mjs';
+import { checklistScreen } from './checklist.mjs';
 import { groupsScreen } from './groups.mjs';
 import { linksScreen } from './links.mjs';
 import { networksScreen } from './networks.mjs';
@@ -39,6 +40,7 @@ const SCREENS = [
   { id: 'networks', sign: 'contact', make: networksScreen },
   { id: 'access', sign: 'shield', make: accessScreen },
 ];
+const CHECKLIST = { id: 'start', sign: 'delivered', make: checklistScreen };
 const PHONE_TABS = 4;
 const MORE = { id: 'more', sign: 'more', make: () => screen(t('admin.nav.more'), rows(SCREENS.slice(PHONE_TABS).map((s) => row(`more-${s.id}`, t(`admin.nav.${s.id}`), null, `#${s.id}`, s.sign)))) };
 
@@ -48,7 +50,7 @@ function route() {
   closeSheets();
   document.getElementById('toast')?.replaceChildren();
   const [id, subpath = ''] = location.hash.slice(1).split('/');
-  const current = [...SCREENS, MORE].find((s) => s.id === id) ?? SCREENS[0];
+  const current = [...SCREENS, MORE, CHECKLIST].find((s) => s.id === id) ?? SCREENS[0];
   for (const link of root.querySelectorAll('.nav-item')) {
     const here = link.id === `nav-${current.id}` || (link.id === 'nav-more' && SCREENS.indexOf(current) >= PHONE_TABS);
     if (here) link.setAttribute('aria-current', 'page');
@@ -67,7 +69,8 @@ function showShell({ network, roles }) {
     showLogin();
   };
   replace(root, h('div', { class: 'shell' },
-    h('header', { class: 'top admin-top' }, icon('key'), h('p', h('span', { class: 'strong' }, named(network)), ' ', h('span', { class: 'quiet' }, t('admin.title'))),
+    h('header', { class: 'top admin-top' }, h('p', h('span', { class: 'strong' }, named(network)), ' ', h('span', { class: 'quiet' }, t('admin.title'))),
+      h('a', { class: 'icon-button', id: 'to-chats', href: `/${location.search}`, 'aria-label': t('admin.chats'), title: t('admin.chats') }, icon('chats')),
       button(t('admin.logout'), logOut, { kind: 'quiet', sign: 'logout', id: 'logout' })),
     h('nav', { class: 'nav', 'aria-label': t('nav.label') }, [...SCREENS, MORE].map((s, i) => h('a', { class: i >= PHONE_TABS && s !== MORE ? 'nav-item far' : 'nav-item', id: `nav-${s.id}`, href: `#${s.id}` },
       h('span', { class: 'nav-icon' }, icon(s.sign)), h('span', t(`admin.nav.${s.id}`))))),

@@ -5,7 +5,7 @@ import { t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, mayAll, rehearse, session } from './calls.mjs';
 import { printKey } from './paper.mjs';
-import { act, actions, button, card, check, chip, choice, confirm, done, field, form, live, named, notice, quiet, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, check, chip, choice, confirm, done, field, forOperator, form, live, named, notice, quiet, screen, sheet, word } from './parts.mjs';
 import { archiveWarnings } from './successor.mjs';
 
 /** @typedef {{ id: string, role: string, name: string, here: boolean, removed: boolean }} Admin */
@@ -23,7 +23,7 @@ function showAddAdmin() {
   const updateCommand = () => { command.textContent = ['outrider admin add', '--role', role.value()].join(' '); };
   role.el.addEventListener('change', updateCommand);
   updateCommand();
-  sheet(t('admin.admins.add')).show(role.el, h('p', t('admin.admins.add.about')), command);
+  sheet(t('admin.admins.add')).show(h('p', t('admin.admins.add.about')), forOperator([role.el, command]));
 }
 
 /**
@@ -52,11 +52,20 @@ async function showRecoverySheet() {
   const { words } = await act('/network/sheet');
   const s = sheet(t('admin.root'));
   const list = () => h('ol', { class: 'words secret' }, words.split(/\s+/).map((w) => h('li', w)));
-  const typed = phraseField();
-  const askForPhrase = () => s.show(form('root', t('admin.root.erase'), [h('p', t('admin.root.back')), field(t('admin.root.words'), typed)],
-    () => act('/network/sheet/confirm', { words: typed.value }).then(() => done(t('admin.done')))));
   s.show(notice(t('admin.root.keep')), list(),
-    actions(printKey(s, [h('article', h('h2', `${t('admin.root')}: ${label(session.network)}`), h('p', t('admin.root.keep')), list())]), button(t('admin.next'), askForPhrase, { id: 'root-next' })));
+    actions(printKey(s, [h('article', h('h2', `${t('admin.root')}: ${label(session.network)}`), h('p', t('admin.root.keep')), list())]), button(t('admin.next'), () => s.show(phraseForm()), { id: 'root-next' })));
+}
+
+function phraseForm() {
+  const typed = phraseField();
+  return form('root', t('admin.root.erase'), [h('p', t('admin.root.back')), field(t('admin.root.words'), typed)],
+    () => act('/network/sheet/confirm', { words: typed.value }).then(() => done(t('admin.done'))));
+}
+
+/** Asks for the phrase that setup has shown, and offers to show it again. */
+export function confirmPhrase() {
+  const s = sheet(t('admin.root'));
+  s.show(phraseForm(), form('root-show', t('admin.root.show'), [], () => showRecoverySheet().then(s.close), 'quiet'));
 }
 
 /** @param {{ admins: Admin[], root_here: boolean }} all */

@@ -41,8 +41,10 @@ function linkOptions() {
 async function showLink(dialog, invitation) {
   const page = await invitationPage(invitation);
   dialog.show(h('h3', { class: 'lead' }, named(invitation.name)), page.querySelector('.qr')?.cloneNode(true),
-    facts([[t('admin.link.password'), h('span', { class: 'secret', id: 'link-password' }, invitation.password)], [t('admin.link.until'), fullTime(invitation.expires)]]),
+    quiet(t('admin.link.how')),
+    h('details', { id: 'link-secret' }, h('summary', t('admin.link.password')), h('p', { class: 'secret', id: 'link-password' }, invitation.password)),
     h('details', h('summary', t('admin.link.text')), h('p', { class: 'paper-link', id: 'link-text' }, invitation.link)),
+    facts([[t('admin.link.until'), fullTime(invitation.expires)]]),
     notice(t('admin.link.apart')), actions(printKey(dialog, [page]), copyKey(t('admin.link.copy'), invitation.link)));
 }
 

@@ -2,13 +2,13 @@
 // The Nodes screen: every node of the network, with the status that it last reported.
 import { h } from '../lib/dom.mjs';
 import { ago, bytes, fullTime, now, number, span, t } from '../lib/i18n.mjs';
-import { label } from '../lib/text.mjs';
+import { label, namesCommand } from '../lib/text.mjs';
 import { get, may, mayAll } from './calls.mjs';
 import { captureActions, lockChip, noteShown } from './capture.mjs';
 import { showCard } from './card.mjs';
 import { coreAccess, delivery } from './links.mjs';
 import { lossForm, preview } from './lost.mjs';
-import { act, actions, button, chip, confirm, done, english, facts, field, form, line, live, mend, named, points, progress, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, chip, confirm, done, english, facts, field, forOperator, form, line, live, mend, named, points, progress, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {{ state: string, why?: string }} Progress */
 /** @typedef {{ id: string, severity: string, sentence?: string, cure?: string }} Finding */
@@ -24,6 +24,7 @@ const SILENT_MS = 2 * 86400e3;
 
 const percent = (/** @type {number} */ n) => number(n / 100, { style: 'percent' });
 const clockOffsetText = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > MAX_CLOCK_OFFSET_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
+const cure = (/** @type {string} */ text) => (namesCommand(text) ? forOperator(english(text)) : english(text));
 const power = (/** @type {Report} */ r) => [word(`admin.power.${r.power}`, r.power), r.battery_percent === undefined ? null : ` ${percent(r.battery_percent)}`];
 
 /**
@@ -59,14 +60,15 @@ function nodeDetails(n) {
     [t('admin.node.disk'), r && t('admin.node.disk.is', { free: bytes(r.free_bytes), used: percent(r.store_percent) })],
     [t('admin.node.clock'), r && [word(`admin.clock.${r.clock}`, r.clock), ' ', clockOffsetText(r)]], [t('admin.node.power'), r && power(r)],
     [t('admin.node.settings'), n.settings && progress(n.settings)]]),
-  r?.findings.length ? points(r.findings.map((f) => [h('code', label(f.id)), ' ', english([f.sentence, f.cure].filter(Boolean).join(' '))])) : null];
+  r?.findings.length ? points(r.findings.map((f) => [h('code', label(f.id)), ' ', english(f.sentence ?? ''), ' ', cure(f.cure ?? '')])) : null];
 }
 
 /** @param {ListedNode} n */
-function showRename(n) {
+export function showRename(n) {
   const name = line('node-name', { value: n.name, maxlength: 64 });
   sheet(t('admin.node.rename')).show(form('rename', t('admin.node.rename'), [field(t('admin.name'), name)],
-    () => act('/nodes/name', { node: n.id, name: name.value.trim() }).then(() => done(t('admin.sent')))));
+    () => act('/nodes/name', { node: n.id, name: name.value.trim() }).then(() => done(t(n.self ? 'admin.done' : 'admin.sent')))));
+  name.select();
 }
 
 /** @type {(n: ListedNode, keys: string[]) => void} */

@@ -5,6 +5,7 @@ import { fullTime, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import { label } from '../lib/text.mjs';
 import { get, may } from './calls.mjs';
+import { checklistLink } from './checklist.mjs';
 import { inviteOne } from './invite.mjs';
 import { askAll, problems, showNode } from './nodes.mjs';
 import { actions, button, card, chip, live, named, row, screen } from './parts.mjs';
@@ -13,7 +14,7 @@ import { meshPicture } from './picture.mjs';
 /** @typedef {import('./nodes.mjs').ListedNode} ListedNode */
 /**
  * @typedef {{ nodes: ListedNode[], pushable: string[], update?: { version: string, state: string }, inReach: string[], people: import('./people.mjs').Person[],
- *   enrolments: import('./people.mjs').Enrolment[], endings: import('./people.mjs').Ending[] }} Network
+ *   enrolments: import('./people.mjs').Enrolment[], endings: import('./people.mjs').Ending[], rootHere: boolean }} Network
  */
 
 /** Leaves out what changes every second, since a repaint can swallow a tap. @param {ListedNode} n */
@@ -21,8 +22,8 @@ const steady = (n) => ({ ...n, last_seen: n.last_seen?.replace(/(T\d\d:\d\d):[\d
 
 /** @returns {Promise<Network>} */
 async function load() {
-  const [fleet, { peers }, { people }, waiting] = await Promise.all(['/nodes', '/peers', '/network/people', '/network/enrolments'].map(get));
-  return { ...fleet, ...waiting, nodes: fleet.nodes.map(steady), people, inReach: peers.filter((/** @type {any} */ p) => !p.blocked && (p.up || p.in_reach)).map((/** @type {any} */ p) => p.id) };
+  const [fleet, { peers }, { people }, waiting, admins] = await Promise.all(['/nodes', '/peers', '/network/people', '/network/enrolments', '/network/admins'].map(get));
+  return { ...fleet, ...waiting, rootHere: admins.root_here, nodes: fleet.nodes.map(steady), people, inReach: peers.filter((/** @type {any} */ p) => !p.blocked && (p.up || p.in_reach)).map((/** @type {any} */ p) => p.id) };
 }
 
 /** One row for each thing to look at, the gravest first. @param {Network} network */
@@ -44,11 +45,13 @@ export function overviewScreen() {
   return screen(t('admin.nav.overview'), live(load, (network) => {
     const { nodes, people } = network;
     const rows = attention(network);
-    return h('div', { class: 'overview', id: 'overview' },
+    const overview = h('div', { class: 'overview', id: 'overview' },
       card(t('admin.nav.nodes'), meshPicture(nodes, network.inReach, (n) => showNode(n, network.pushable)), ask),
       h('div', { class: 'stack' },
         card(t('admin.attention'), rows.length > 0 ? h('ul', { id: 'attention' }, rows) : h('p', { class: 'mark good' }, icon('delivered'), t('admin.attention.none'))),
         card(t('admin.nav.people'), h('p', { id: 'people-count' }, t('admin.people.count', { n: people.filter((p) => p.state === 'joined').length, all: people.length })),
           may('issue') ? actions(button(t('admin.invite'), () => inviteOne(people), { id: 'invite-one', kind: 'primary', sign: 'plus' })) : null)));
+    const checklist = checklistLink(network.rootHere);
+    return network.rootHere ? [checklist, overview] : [overview, checklist];
   }).el);
 }

@@ -33,6 +33,9 @@ export const quiet = (/** @type {unknown[]} */ ...text) => h('p', { class: 'quie
 export const notice = (/** @type {unknown[]} */ ...text) => h('p', { class: 'notice' }, icon('warn'), h('span', text));
 export const points = (/** @type {unknown[]} */ list) => h('ul', { class: 'points' }, list.map((x) => h('li', x)));
 
+/** Folds away what only a shell on the node can do. */
+export const forOperator = (/** @type {unknown} */ content) => h('details', h('summary', t('admin.operator')), content);
+
 /** @type {(text: unknown, tone?: string) => HTMLElement} */
 export const chip = (text, tone = '') => h('span', { class: `chip ${tone}`.trim() }, text);
 

@@ -9,7 +9,8 @@ import { inviteAgain, inviteList, inviteOne, inviteTeam, readList, resetPassword
 import { howRead } from './lists.mjs';
 import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
-import { act, actions, button, card, chip, choice, chooser, confirm, facts, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, chip, choice, chooser, confirm, facts, forOperator, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { showPetition } from './petition.mjs';
 import { archiveWarnings } from './successor.mjs';
 import { suspendButtons, suspendList } from './suspend.mjs';
 
@@ -69,9 +70,11 @@ function admit(e) {
   const pick = (/** @type {string} */ id, /** @type {string} */ legend, /** @type {Enrolment['users']} */ list) => (list.length > 1 ? choice(id, legend, list.map((x) => [x.id, x.id])) : null);
   const user = pick('admit-user', t('admin.admit.key'), e.users);
   const node = pick('admit-node', t('admin.node'), e.nodes);
-  confirm(t('admin.admit'), [h('p', t('admin.admit.about', { name: label(e.name) })), e.state === 'conflict' ? notice(t('admin.admit.conflict')) : null, user?.el, node?.el],
+  confirm(t('admin.admit'), [h('p', t('admin.admit.about', { name: label(e.name) })), e.state === 'conflict' ? [notice(t('admin.admit.conflict')), forOperator(h('code', 'outrider admit list'))] : null, user?.el, node?.el],
     () => act('/network/enrolments/accept', { who: e.id, user_key: user?.value(), node: node?.value() }).then(() => t('admin.sent')));
 }
+
+const renew = () => confirm(t('admin.renew'), [h('p', t('admin.renew.about'))], () => act('/network/renew').then((n) => t('admin.renew.done', n)));
 
 /**
  * Renders the undecided enrolments and the certificates that expire soon.
@@ -82,7 +85,6 @@ function pendingCard(enrolments, endings) {
   if (undecided.length + endings.length === 0) return null;
   const refuse = async (/** @type {Enrolment} */ e) => confirm(t('admin.refuse'), [h('p', t('admin.refuse.about', { name: label(e.name) })), await archiveWarnings([e.name])],
     () => act('/network/enrolments/refuse', { who: e.id }).then(() => t('admin.sent')), true);
-  const renew = () => confirm(t('admin.renew'), [h('p', t('admin.renew.about'))], () => act('/network/renew').then((n) => t('admin.renew.done', n)));
   const decisionList = (/** @type {Enrolment[]} */ list) => h('ul', { class: 'lines' }, list.map((e) => h('li',
     h('span', { id: `waits-${e.id}` }, h('span', { class: 'strong' }, named(e.name)), ' ', chip(t(`admin.state.${e.state}`), e.state === 'conflict' ? 'bad' : 'wait')),
     actions(may('issue') ? button(t('admin.admit'), () => admit(e), { id: `admit-${e.id}`, 'aria-describedby': `waits-${e.id}` }) : null,
@@ -116,5 +118,6 @@ export function peopleScreen() {
       button(t('admin.list'), inviteList, { id: 'invite-list', sign: 'files' }), button(t('admin.team'), inviteTeam, { id: 'invite-team', sign: 'qr' })) : null,
     live(() => get('/network/enrolments'), (w) => pendingCard(w.enrolments, w.endings)).el,
     h('div', { class: 'filters' }, search, stateFilter.el), list.el,
-    may('revoke') ? actions(button(t('admin.suspend.list'), suspendList, { id: 'suspend-list', kind: 'quiet' }), button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null);
+    may('revoke') ? actions(button(t('admin.suspend.list'), suspendList, { id: 'suspend-list', kind: 'quiet' }), button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null,
+    actions(may('issue') ? button(t('admin.renew'), renew, { id: 'renew-now', kind: 'quiet' }) : null, mayAll() ? button(t('admin.petition'), showPetition, { id: 'room-owner', kind: 'quiet' }) : null));
 }

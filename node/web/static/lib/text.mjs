@@ -86,3 +86,6 @@ export function print(o) {
   if (!prints.has(o)) prints.set(o, JSON.stringify(o));
   return prints.get(o);
 }
+
+/** Whether advice from the node needs a shell. */
+export const namesCommand = (s) => /\b(outrider|systemctl|sudo) [a-z-]/.test(s ?? '');

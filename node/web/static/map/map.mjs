@@ -99,6 +99,10 @@ export function mapView({ beside = false } = {}) {
   mounted = screen;
   pendingAction?.(screen);
   pendingAction = null;
+  if (location.hash === '#/map/layers') {
+    history.replaceState(history.state, '', '#/map');
+    screen.showLayers();
+  }
   return { el: screen.el, focus: () => screen.ground.canvas.focus(), leave: () => { screen.leave(); if (mounted === screen) mounted = null; } };
 }
 
@@ -179,6 +183,10 @@ class Screen {
     this.things.take(o);
     const m = this.things.objects().find((x) => x.object.id === o.id);
     if (m) this.#show(m);
+  }
+
+  showLayers() {
+    layersDialog(this.things, { paint: () => this.paint(), show: (file) => this.showFile(file) });
   }
 
   /** @param {MapFile} file */
@@ -307,7 +315,7 @@ class Screen {
       replace(this.#bar, h('div', { class: 'map-keys' }, this.#sheet.handle, key('pin', t('map.add'), () => chooseKind((kind) => this.#add(kind), this.ground.frame?.center), { id: 'map-add' }),
         key('navigate', t('map.goto'), () => this.#goTo(), { id: 'map-goto' }),
         key('measure', t('map.measure'), () => this.#setSketch(new Sketch('measure')), { id: 'map-measure' }),
-        key('layers', t('map.layers'), () => layersDialog(this.things, { paint: () => this.paint(), show: (file) => this.showFile(file) }), { id: 'map-layers' }),
+        key('layers', t('map.layers'), () => this.showLayers(), { id: 'map-layers' }),
         key('share_position', t('map.share_short'), shareDialog, { id: 'share-live', title: t('map.share'), 'aria-label': t('map.share') })));
       for (const button of this.#bar.querySelectorAll('.button')) button.title ||= button.textContent;
       return;
