@@ -140,7 +140,7 @@ func TestLockedPageSaysWhyAndKeepsDraft(t *testing.T) {
 	st.must(st.WaitMessage("for alice alone"))
 	st.must(st.Fill("#compose", "On the ridge, and"))
 	st.s.Lock()
-	back("outrider lock")
+	back("locked your keys")
 	eval[bool](st, `(window.before = true, location.reload(), true)`)
 	st.must(st.Wait("the page anew", `!window.before`))
 	st.must(st.WaitMessage("for alice alone"))
@@ -202,4 +202,14 @@ func TestReloadKeepsSessionAndPlace(t *testing.T) {
 	eval[bool](st, `document.body.dataset.old = '1', location.reload(), true`)
 	st.must(st.Wait("the chat after a reload", `!document.body.dataset.old && document.querySelector('#app:not([hidden]) #compose')`))
 	st.must(st.WaitMessage("still here"))
+}
+
+func TestAdviceForAShellIsLeftOut(t *testing.T) {
+	t.Parallel()
+	st := open(t)
+	st.s.Fail("POST /v1/session", 503, "something_new", "The reactor is cold", "run outrider doctor")
+	err := st.Login(account, password)
+	if err == nil || !strings.Contains(err.Error(), "The reactor is cold") || strings.Contains(err.Error(), "doctor") {
+		t.Fatalf("error = %v, want the message without the command", err)
+	}
 }

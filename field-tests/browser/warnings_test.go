@@ -32,6 +32,10 @@ func TestWarningsOfTheNode(t *testing.T) {
 		t.Errorf("in German: %s", got)
 	}
 
+	st.s.Warn(fakeapi.Warning{Code: "members_end"})
+	st.must(st.Wait("the link to the remedy", `document.querySelector('#warnings a[href="/admin/#people"]')`))
+	keep(st, "remedy")
+
 	st.s.Warn()
 	st.must(st.Wait("no warning any more", `!document.querySelector('#warnings') && `+unseen))
 }

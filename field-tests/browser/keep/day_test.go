@@ -76,7 +76,7 @@ func TestADayOfOneUser(t *testing.T) {
 	s.Must(s.Fill("#compose", "Tomorrow at six"))
 	s.Judge("day-night")
 	alice.Run("lock", "--all")
-	s.Shows("#login", "outrider lock")
+	s.Shows("#login", "locked your keys")
 	s.Judge("day-locked")
 	for _, words := range []string{"Tomorrow at six", "The ridge is clear", "Return to the vehicle", "from \u2068bob"} {
 		if finds(s, words) || rig.Eval[bool](s, `document.documentElement.outerHTML.includes('`+words+`')`) {

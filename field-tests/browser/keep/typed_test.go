@@ -238,7 +238,7 @@ func TestStorageHasNoPlainText(t *testing.T) {
 		// Locked, the page has none of it in memory either; the login brings all back.
 		alice.Run("lock")
 		net.back()
-		s.Shows("#login", "outrider lock")
+		s.Shows("#login", "locked your keys")
 		if left := rig.Eval[int](s, async(`return (await import(`+module("keep/shelf.mjs")+`)).entries.size + (await import(`+module("model.mjs")+`)).state.drafts.size`)); left != 0 {
 			t.Errorf("%s: the locked page holds %d things open", host, left)
 		}
@@ -346,7 +346,7 @@ func TestWithoutStorage(t *testing.T) {
 	s.Must(s.Wait("the question", "!"+free))
 	alice.Run("lock")
 	net.back()
-	s.Shows("#login", "outrider lock")
+	s.Shows("#login", "locked your keys")
 	login(s, alice)
 	exactly(bob, "alice", "one")
 	received(bob, "alice", "two.txt")

@@ -178,7 +178,7 @@ var sayEN = map[string]template{
 	"channel_turn":     all("It waits for airtime, and is repeated until a neighbour has it."),
 	"channel_sent":     all("Nodes on the channel that missed it ask for it again. It waits for a receipt."),
 	"channel_full":     all("The channel is overloaded. Do not send it again. Use a higher precedence only for what is urgent."),
-	"dials_fail":       all("Other nodes are heard, but no link comes up. Run outrider doctor on this node."),
+	"dials_fail":       all("Other nodes are heard, but no link comes up. Have the operator check this node’s firewall and radio."),
 	"slowest_hop":      all("The slowest hop on its way is the radio of {node}, with {kbps} kb/s."),
 	"slowest_hop_file": all("The file needs at least {left_s} of airtime there."),
 	"file_relayed":     all("The arrival time is unknown: a node at the other end is not in direct range. Nodes in between relay the file."),

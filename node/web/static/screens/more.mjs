@@ -38,6 +38,7 @@ export function moreView({ onlogout }) {
       dialogRow('more-apps', apps, 'position', t('more.apps'), t('more.apps.what')),
       dialogRow('more-link', linking, 'qr', t('more.link'), t('more.link.what')),
       dialogRow('more-credentials', credentials, 'key', t('more.credentials'), t('more.credentials.what'), onlogout), eraseRow),
+      h('p', { class: 'actions' }, h('a', { class: 'button wide', id: 'more-admin', href: `/admin/${location.search}` }, icon('key'), h('span', t('more.admin')))),
       h('p', { class: 'actions' }, h('a', { class: 'button wide', id: 'more-config', href: '/c/#config' }, icon('qr'), h('span', t('door.config')))),
       button(t('settings.logout'), onlogout, /** @type {object} */ ({ kind: 'wide', iconName: 'lock', id: 'lock' }))),
     leave: () => subscriptions.forEach((end) => end()),

@@ -7,6 +7,7 @@ import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { aged, bytes, facts, percent, percentText, progress } from './parts.mjs';
 import { headBelowMore } from '../screens/more.mjs';
+import { remedyLink } from '../screens/remedies.mjs';
 
 const NEARLY_FULL = 90; // percent
 
@@ -55,7 +56,7 @@ function warnings(list) {
   if (!Array.isArray(list) || list.length === 0) return null;
   const say = (key, said, w) => (has(key) ? t(key, { size: bytes(w.bytes), name: text.label(w.name, 64) }) : text.label(said, 300));
   return h('section', { class: 'card warnings', id: 'warnings' }, h('h2', t('warn.title')), h('ul', list.map((w) => h('li', { class: 'notice', 'data-code': text.label(w.code, 40) }, icon('warn'),
-    h('div', h('p', say(`warn.${w.code}`, w.message, w)), h('p', { class: 'quiet' }, say(`warn.${w.code}.todo`, w.hint, w), w.code === 'page_shared' ? [' ', h('a', { href: '/install/' }, `${location.origin}/install/`)] : null))))));
+    h('div', h('p', say(`warn.${w.code}`, w.message, w)), h('p', { class: 'quiet' }, say(`warn.${w.code}.todo`, w.hint, w), w.code === 'page_shared' ? [' ', h('a', { href: '/install/' }, `${location.origin}/install/`)] : null), remedyLink(w.code))))));
 }
 
 function core(b) {

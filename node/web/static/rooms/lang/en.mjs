@@ -100,7 +100,7 @@ export default {
   'room.lost': 'Owner lost?',
   'room.lost.what': 'An admin of the network can name a new owner. You make a link, and the admin signs it.',
   'room.lost.heir': 'New owner',
-  'room.lost.give': 'Give this link to an admin, for the command outrider room sign.',
+  'room.lost.give': 'Give this link to an admin, who enters it on the admin page under People.',
   'room.lost.have': 'I have the answer',
   'room.lost.answer': 'The admin’s answer',
   'room.lost.accept': 'Accept the answer',
