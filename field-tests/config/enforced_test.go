@@ -80,6 +80,7 @@ var proofs = map[string]struct {
 	"lockout-after":    {list: []proof{{"own", "api", "node TestA16WrongPasswordsLockAndErase"}}, oneEnd: ownLogin},
 	"erase-after":      {list: []proof{{"own", "api", "node TestA16WrongPasswordsLockAndErase"}}, oneEnd: ownLogin},
 	"require-lock":     {list: []proof{{"own", "command", "field-tests/capture TestPolicyRequiresALock"}}, oneEnd: "it rules the disk of the user's node"},
+	"may-operate":      {list: []proof{{"own", "api", "node TestThisNodeNeedsThePolicyAndASession"}}, oneEnd: "it rules the equipment of the user's node"},
 	"may-erase":        {list: []proof{{"own", "api", "field-tests/capture TestErasingNeedsPolicyPasswordAndConfirmation"}}, oneEnd: "it rules the disk of the user's node"},
 	"hardened":         {list: []proof{{"own", "api", "node TestHardenedTokensReachNoMailOrKeys"}}, oneEnd: ownLogin},
 	"sso-provider":     {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},

@@ -36,6 +36,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 	r.Hardened = r.Hardened || s.Hardened()
 	r.RequireLock = r.RequireLock || s.Network().RequireLock
 	r.MayErase = s.MayErase(user)
+	r.MayOperate = s.MayOperate(user)
 	if r.TAKGateways != "" && !s.allowsTAKGateways(user) {
 		r.TAKGateways = ""
 	}
@@ -147,6 +148,8 @@ func Changes(before, after State, user identity.UserID) (lines []string) {
 			lines = append(lines, "loses the rule that "+row.Sentence(was))
 		case row.may == "":
 			lines = append(lines, fmt.Sprintf("gets the rule that %s (group %s)", row.Sentence(is), after.sourceGroup(user, row, is)))
+		case row.Value(strict) == is && is == row.Default():
+			lines = append(lines, "may no longer "+row.may)
 		case row.Value(strict) == is:
 			lines = append(lines, fmt.Sprintf("may no longer %s (group %s)", row.may, after.sourceGroup(user, row, is)))
 		case is == row.Default():

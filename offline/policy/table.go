@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -66,6 +67,9 @@ type Switches struct {
 	// Capture.
 	RequireLock bool // the user's node must have a storage lock
 	MayErase    bool // the user may erase their node from the web app
+
+	// MayOperate gives the user the web app's screen "This node"; see State.MayOperate.
+	MayOperate bool
 
 	// Phones.
 	NoWatch            bool // a locked web app has no alerts, push-to-talk or position
@@ -201,6 +205,8 @@ var Table = []Switch{
 		Help: "on or off: a member's node without a storage lock warns its users and reports a fault", Says: "nodes need a storage lock"},
 	{Name: "may-erase", key: 30, Privileged: true, field: allows(func(c *Config) *bool { return &c.Switches.MayErase }),
 		Help: "on or off: members may erase their node, with all its users, from the web app", Says: "members may erase their node"},
+	{Name: "may-operate", key: 38, Privileged: true, field: allows(func(c *Config) *bool { return &c.Switches.MayOperate }),
+		Help: "on or off: members may run their node from the web app: silence, clock, radios, hotspot, backup", Says: "members may operate their node", may: "operate their node from the web app"},
 	{Name: "watch", key: 56, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoWatch }),
 		Help: "on or off: in watch mode, alerts, push-to-talk and position go on while the web app is locked", Says: "a watch ends when the web app locks", may: "stay on watch while the web app is locked"},
 	{Name: "remember-browsers", key: 57, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoRememberBrowsers }),
@@ -255,7 +261,7 @@ func (s Switch) Sentence(value string) string {
 		value = fmt.Sprintf("%.4x", sha256.Sum256([]byte(value)))
 	}
 	if s.kind == Lines {
-		value = fmt.Sprintf("%q", SplitLines(value))
+		value = `"` + strings.Join(SplitLines(value), `", "`) + `"`
 	}
 	return fmt.Sprintf(s.Says, value)
 }
