@@ -20,7 +20,7 @@ func Observe(observe func(wire.LoggedEvent)) Feature {
 
 var (
 	// accountPaths are the routes of users that say nothing about their conversations.
-	accountPaths = []string{"/v1/session", "/v1/lock", "/v1/password", "/v1/credentials", "/v1/tokens", "/v1/apps", "/v1/linking", "/v1/recovery"}
+	accountPaths = []string{"/v1/session", "/v1/lock", "/v1/password", "/v1/credentials", "/v1/tokens", "/v1/apps", "/v1/linking", "/v1/recovery", "/v1/this-node"}
 	// automaticPaths are called so often by clients that they would displace all other events.
 	automaticPaths = []string{"/v1/typing", "/v1/fetched", "/v1/watch", "/v1/owntracks/", "/v1/traccar/", "/v1/uploads", "/v1/locations/live/position", "/v1/archive/", "/v1/conferences/{id}/seats/"}
 )

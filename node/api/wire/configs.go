@@ -98,6 +98,10 @@ type IssuedConfig struct {
 	Changes []string `json:"changes,omitempty"` // sentences that describe the changes and name the affected users
 	New     bool     `json:"new,omitempty"`     // the group had no policy
 	Like    string   `json:"like,omitempty"`    // an existing group whose name Group may be a typo of
+
+	Sentences  []string `json:"sentences,omitempty"`   // Changes as whole sentences
+	NotReached []string `json:"not_reached,omitempty"` // groups that keep another value of a requested option
+	Groups     []string `json:"groups,omitempty"`      // with NewConfig.AllGroups: those that get a new version
 }
 
 // IssuedConfigs is the response of GET /v1/configs.
@@ -148,6 +152,8 @@ type NewConfig struct {
 	Remove []string `json:"remove,omitempty"` // members to remove
 	Back   *uint64  `json:"back,omitempty"`   // the version to start from; 0 is the one before the newest
 	DryRun bool     `json:"dry_run,omitempty"`
+
+	AllGroups bool `json:"all_groups,omitempty"` // in place of Group: sets Settings in every group
 }
 
 // A GivenConfig is the body of POST /v1/configs/read and /v1/configs/apply.

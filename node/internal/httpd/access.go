@@ -91,7 +91,7 @@ func (c Caller) Require(audience Audience, switches ...Switch) error {
 		return &chat.RevokedError{Since: c.RevokedAt}
 	}
 	for _, s := range switches {
-		if err := s.check(c.Policy); err != nil {
+		if err := s.check(c); err != nil {
 			return err
 		}
 	}

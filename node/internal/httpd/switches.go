@@ -3,6 +3,7 @@ package httpd
 import (
 	"net/http"
 
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
 
@@ -15,6 +16,8 @@ type Switch struct {
 
 	content chat.Type                // reported as error.type
 	offBy   func(chat.Policy) string // the security group that turns it off, or ""
+
+	granted func(identity.UserID) bool // in place of offBy; see Granted
 }
 
 // The options that close a route while they are off.
@@ -33,11 +36,19 @@ var (
 // PerItem declares an option that the service applies: see [Switch.PerItem].
 func PerItem(name string) Switch { return Switch{Name: name, PerItem: true} }
 
-func (s Switch) check(p chat.Policy) error {
-	if s.PerItem {
+// Granted declares an option that is off for all but the users to whom a policy grants it.
+func Granted(name string, to func(identity.UserID) bool) Switch {
+	return Switch{Name: name, granted: to}
+}
+
+func (s Switch) check(c Caller) error {
+	switch {
+	case s.PerItem, s.granted != nil && s.granted(c.User):
 		return nil
+	case s.granted != nil:
+		return OptionOff(s.Name, "default")
 	}
-	if group := s.offBy(p); group != "" {
+	if group := s.offBy(c.Policy); group != "" {
 		return &chat.PolicyError{Group: group, Type: s.content, Switch: s.Name}
 	}
 	return nil
