@@ -13,7 +13,7 @@ import (
 	"outrider/offline/typed"
 )
 
-// This file derives a policy's next version from an earlier one, and previews the change.
+// This file derives a policy's next version from an earlier one.
 
 // groupName normalises a group name typed in any script, as in an imported list of people.
 func groupName(text string) string {
@@ -97,70 +97,18 @@ func (d Service) amendMembers(c *policy.Config, add, remove []string) error {
 	return nil
 }
 
-// previewChanges describes what c will change for each user once it is in force.
-func (d Service) previewChanges(c policy.Config) (out Foreseen, err error) {
-	issued, err := d.loadIssued()
-	if err != nil {
-		return out, err
-	}
-	before := d.Rules.State()
-	prev := policy.Base(d.versions(issued, c.Group))
-	known := prev.Sequence > 0 && !prev.Withdrawn
-	if known && prev.Pushed { // a version that was just pushed to the mesh may not be in force on this node yet
-		before = stateWith(before, prev.Config)
-	}
-	after := stateWith(before, c)
-	out.New = !known && c.Group != policy.Default
-	if out.New {
-		out.Like = similarGroup(c.Group, d.groups(issued))
-		out.Changes = append(out.Changes, fmt.Sprintf("group %s is new", c.Group))
-	}
-	var oldMembers []identity.UserID
-	if i := slices.IndexFunc(before.Groups, func(g policy.Group) bool { return g.Group == c.Group }); i >= 0 {
-		oldMembers = before.Groups[i].Members
-	}
-	var changes changesByText
-	for _, id := range d.everybody(oldMembers, c.Members) {
-		name := d.nameOf(id)
-		switch wasMember, isMember := slices.Contains(oldMembers, id), slices.Contains(c.Members, id); {
-		case isMember && !wasMember:
-			changes.add("into group "+c.Group, name)
-		case wasMember && !isMember:
-			changes.add("out of group "+c.Group, name)
-		}
-		for _, what := range policy.Changes(before, after, id) {
-			changes.add(what, name)
-		}
-	}
-	for _, what := range changes.order {
-		out.Changes = append(out.Changes, what+": "+strings.Join(changes.names[what], ", "))
-	}
-	out.Changes = append(out.Changes, d.commonChanges(before, after)...)
-	return out, nil
-}
-
-// changesByText groups users' names by the description of the change that affects them.
-type changesByText struct {
-	order []string
-	names map[string][]string
-}
-
-func (s *changesByText) add(what, name string) {
-	if s.names == nil {
-		s.names = map[string][]string{}
-	}
-	if s.names[what] == nil {
-		s.order = append(s.order, what)
-	}
-	s.names[what] = append(s.names[what], name)
-}
-
-// stateWith returns st with c in force for its group.
+// stateWith returns st with c in force for its group, as if a full admin had signed c.
 func stateWith(st policy.State, c policy.Config) policy.State {
-	st.Groups = slices.DeleteFunc(slices.Clone(st.Groups), func(g policy.Group) bool { return g.Group == c.Group })
-	if !c.Withdrawn {
-		st.Groups = append(st.Groups, policy.Group{Version: policy.Version{Config: c}})
+	if c.Withdrawn {
+		return stateWithGroup(st, c.Group)
 	}
+	return stateWithGroup(st, c.Group, policy.Base([]policy.Version{{Config: c}}))
+}
+
+// stateWithGroup returns st with the named group replaced, or removed if there is no replacement.
+func stateWithGroup(st policy.State, name string, replacement ...policy.Group) policy.State {
+	st.Groups = slices.DeleteFunc(slices.Clone(st.Groups), func(g policy.Group) bool { return g.Group == name })
+	st.Groups = append(st.Groups, replacement...)
 	slices.SortFunc(st.Groups, func(a, b policy.Group) int { return strings.Compare(a.Group, b.Group) })
 	return st
 }

@@ -14,7 +14,6 @@ import (
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
-	"outrider/node/internal/credentials"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -103,15 +102,22 @@ func (d Service) IssueConfig(ctx context.Context, q NewConfig) (IssuedConfig, er
 	return out, configError(err)
 }
 
-func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err error) {
-	m := d.Home.Network()
+// checkCanIssue refuses a node that cannot sign policies.
+func (d Service) checkCanIssue() error {
 	switch {
-	case m == nil:
-		return out, fmt.Errorf("rules: issue policy: %w", home.ErrNoNetwork)
+	case d.Home.Network() == nil:
+		return fmt.Errorf("rules: issue policy: %w", home.ErrNoNetwork)
 	case !d.Home.IsAdmin():
-		return out, fmt.Errorf("rules: issue policy: %w", apierr.ErrNotAdmin)
+		return fmt.Errorf("rules: issue policy: %w", apierr.ErrNotAdmin)
 	case d.Roster == nil:
-		return out, fmt.Errorf("rules: issue policy: %w", ErrNoRootYet)
+		return fmt.Errorf("rules: issue policy: %w", ErrNoRootYet)
+	}
+	return nil
+}
+
+func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err error) {
+	if err := d.checkCanIssue(); err != nil {
+		return out, err
 	}
 	q.Group = groupName(q.Group)
 	if err := policy.CheckName(q.Group); err != nil {
@@ -124,19 +130,20 @@ func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err 
 	if err != nil {
 		return out, err
 	}
-	if credentials.LimitedToken(ctx) {
-		if err := checkTokenChange(d.Rules.State(), policy.Base(from), c); err != nil {
-			return out, err
-		}
+	if err := d.checkToken(ctx, from, c); err != nil {
+		return out, err
 	}
 	seen, err := d.previewChanges(c)
 	if err != nil {
 		return out, err
 	}
+	seen.NotReached, err = d.notReached(c, q)
+	if err != nil {
+		return out, err
+	}
 	defer func() { out.Foreseen = seen }()
 	if q.DryRun {
-		state := d.stateView(policy.Group{Version: policy.Version{Config: c}, Seen: c.Sequence - 1})
-		return IssuedConfig{ConfigState: state, Pushed: c.Pushed, Withdrawn: c.Withdrawn}, nil
+		return d.unsignedView(c), nil
 	}
 	a, err := d.Admin(ctx, q.AdminPassword)
 	if err != nil {
@@ -152,7 +159,7 @@ func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err 
 	if c.Pushed {
 		return d.issuedView(c, signed, nil), d.push(signed)
 	}
-	frame, password, err := d.seal(ctx, q, a, m, signed)
+	frame, password, err := d.seal(ctx, q, a, d.Home.Network(), signed)
 	if err != nil {
 		return out, err
 	}
@@ -424,6 +431,12 @@ func (d Service) Issued(context.Context) (out []IssuedConfig, err error) {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	return out, nil
+}
+
+// unsignedView describes the version that a dry run would issue.
+func (d Service) unsignedView(c policy.Config) IssuedConfig {
+	state := d.stateView(policy.Group{Version: policy.Version{Config: c}, Seen: c.Sequence - 1})
+	return IssuedConfig{ConfigState: state, Pushed: c.Pushed, Withdrawn: c.Withdrawn}
 }
 
 func (d Service) issuedView(c policy.Config, s identity.SignedConfig, frame []byte) IssuedConfig {

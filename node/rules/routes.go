@@ -126,6 +126,10 @@ type Foreseen struct {
 	Changes []string // descriptions, each with the affected users
 	New     bool     // the group had no policy
 	Like    string   // an existing group that the new group's name may be a typo for
+
+	Sentences  []string // Changes as whole sentences
+	NotReached []string // the groups that keep another value of a requested option
+	Groups     []string // for a change of all groups: those that get a new version
 }
 
 // IssuedConfig describes a version that an admin has issued.
@@ -182,6 +186,7 @@ func issuedView(c IssuedConfig) wire.IssuedConfig {
 	return wire.IssuedConfig{
 		Config: configView(c.ConfigState), Pushed: c.Pushed, Withdrawn: c.Withdrawn, Link: c.Link, PageLink: c.PageLink,
 		Password: c.Password, NeedsPassword: c.NeedsPassword, Live: c.Live, Changes: c.Changes, New: c.New, Like: c.Like,
+		Sentences: c.Sentences, NotReached: c.NotReached, Groups: c.Groups,
 	}
 }
 
@@ -219,7 +224,10 @@ func Routes(c Configs) (t httpd.Table) {
 			"network only). `again` returns the newest link once more, without its password. `dry_run` returns 200, needs no " +
 			"password and changes nothing.\n\n" +
 			"Each response has `changes`, sentences that name the affected users; `new` if the group had no policy; and " +
-			"`like`, a group that the new name may be a typo for.",
+			"`like`, a group that the new name may be a typo for. `sentences` has the changes as whole sentences, and " +
+			"`not_reached` the groups that keep another value of a requested option.\n\n" +
+			"`all_groups`, in place of `group`, takes only `settings` and needs `push`. It issues a version of `default`, which " +
+			"is returned, and of each other group that has another value. `groups` lists them all.",
 	})
 	t.Handle("GET /v1/configs/switches", httpd.Admins, switchTable).Describe(httpd.Doc{
 		Summary: "List policy options", Response: wire.SwitchTable{},
@@ -307,11 +315,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	q, err := ParseNewConfig(in)
-	if err != nil {
-		return err
-	}
-	out, err := c.configs.IssueConfig(r.Context(), q)
+	out, err := c.issueRequested(r.Context(), in)
 	if err != nil {
 		return err
 	}
@@ -323,10 +327,24 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
+func (c configRoutes) issueRequested(ctx context.Context, in wire.NewConfig) (IssuedConfig, error) {
+	if all, ok := c.configs.(allGroupsIssuer); ok && in.AllGroups {
+		out, err := all.issueForAll(ctx, in)
+		return out, configError(err)
+	}
+	q, err := ParseNewConfig(in)
+	if err != nil {
+		return IssuedConfig{}, err
+	}
+	return c.configs.IssueConfig(ctx, q)
+}
+
 // ParseNewConfig validates a request for the next version of a policy.
 func ParseNewConfig(in wire.NewConfig) (none NewConfig, _ error) {
 	const year = 366 * 24 * 60
 	switch {
+	case in.AllGroups:
+		return none, errAllGroups
 	case in.Group == "" || len(in.Group) > httpd.MaxName:
 		return none, httpd.BadRequest("group, the name of a security group, is needed")
 	case max(len(in.Members), len(in.Add), len(in.Remove)) > maxGroupMembers:

@@ -35,6 +35,9 @@ func setSwitches(c *policy.Config, q NewConfig) error {
 	if c.Group == policy.Default && c.Switches.MayErase {
 		return &chat.Plain{Text: "may-erase is for named people: set it for a group other than default", Is: chat.ErrInvalid}
 	}
+	if c.Group == policy.Default && c.Switches.MayOperate {
+		return &chat.Plain{Text: "may-operate is for named people: set it for a group other than default", Is: chat.ErrInvalid}
+	}
 	return nil
 }
 

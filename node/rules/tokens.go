@@ -1,10 +1,13 @@
 package rules
 
 import (
+	"context"
 	"slices"
 
 	"outrider/mesh/identity"
+	"outrider/node/chat"
 	"outrider/node/internal/credentials"
+	"outrider/node/warden"
 	"outrider/offline/policy"
 )
 
@@ -14,6 +17,25 @@ import (
 var tokenOptions = []string{
 	"files", "max-file", "preview-types", "tak-team", "tak-role", "tak-maps", "read-receipts", "confirm-within", "typing",
 	"last-seen", "links", "audio", "video", "tcp-only", "tag", "quick-answer", "form",
+}
+
+// checkToken refuses a version c that the request's admin token, if it has one, may not sign.
+// from holds the versions that c was derived from. A signature approves all of c's members,
+// also those whom a limited admin has added, so each member counts and not only the new ones.
+func (d Service) checkToken(ctx context.Context, from []policy.Version, c policy.Config) error {
+	state, base := d.Rules.State(), policy.Base(from)
+	someLack := func(right func(identity.UserID) bool) bool {
+		return slices.ContainsFunc(c.Members, func(user identity.UserID) bool { return !right(user) })
+	}
+	switch {
+	case warden.ByToken(ctx) && c.Switches.MayOperate && (!base.Switches.MayOperate || len(except(c.Members, base.Members)) > 0 || someLack(state.MayOperate)):
+		return &chat.Plain{Text: "no token may let users operate their node; use the password", Is: chat.ErrRole}
+	case !credentials.LimitedToken(ctx):
+		return nil
+	case c.Switches.MayErase && someLack(state.MayErase):
+		return credentials.NotByToken("let users erase their node")
+	}
+	return checkTokenChange(state, base, c)
 }
 
 // checkTokenChange refuses a version c that an admin token may not sign in a hardened network.

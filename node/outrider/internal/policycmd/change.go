@@ -76,11 +76,21 @@ func previewChanges(ctx context.Context, a *cli.App, c *cli.Client, q wire.NewCo
 
 func changesText(v wire.IssuedConfig) string {
 	text := fmt.Sprintf("version %d of group %s:\n", v.Sequence, cli.Clean(v.Group))
-	for _, line := range v.Changes {
+	if len(v.Groups) > 0 {
+		text = fmt.Sprintf("new versions of %s:\n", cli.Clean(strings.Join(v.Groups, ", ")))
+	}
+	lines := v.Sentences
+	if lines == nil { // the running node is of an earlier release
+		lines = v.Changes
+	}
+	for _, line := range lines {
 		text += "  " + cli.Clean(line) + "\n"
 	}
 	if len(v.Changes) == 0 {
 		text += "  nobody's rights or rooms change\n"
+	}
+	if len(v.NotReached) > 0 {
+		text += fmt.Sprintf("  This does not reach these groups: %s. To change them too: outrider policy set --all-groups\n", cli.Clean(strings.Join(v.NotReached, ", ")))
 	}
 	if v.Like != "" {
 		text += fmt.Sprintf("  did you mean the group %s?\n", cli.Clean(v.Like))

@@ -26,14 +26,14 @@ const policyFileMax = 128 << 10
 
 // policyFlags holds the flags of the commands that issue a policy.
 type policyFlags struct {
-	members, add, remove    []string
-	inTheClear              []string // --in-the-clear
-	rooms, networkRooms     []string
-	compliance, ttl, maxAge string
-	adminFile, passwordFile string
-	out, qrFile             string
-	open, again, noQR       bool // open is --no-password
-	dryRun, isNew           bool
+	members, add, remove     []string
+	inTheClear               []string // --in-the-clear
+	rooms, networkRooms      []string
+	compliance, ttl, maxAge  string
+	adminFile, passwordFile  string
+	out, qrFile              string
+	open, again, noQR        bool // open is --no-password
+	dryRun, isNew, allGroups bool
 }
 
 // PolicyCmd returns "outrider policy" with all its subcommands.
@@ -109,20 +109,32 @@ files for the group. If the node is stopped, it is sent at the next start.
 Options that you omit keep their previous values. A user named with --compliance
 archives all messages from the next full minute on.
 
-It shows what will change, and for whom, before asking for the password.`,
-		Example:     "  outrider policy set convoy --files on\n  outrider policy set convoy --add delta --remove bravo --dry-run\n  outrider policy set default --compliance archive\n  outrider policy set convoy --room Convoy",
-		Args:        cobra.ExactArgs(1),
+It shows what will change, and for whom, before asking for the password.
+
+A change of "default" does not reach other groups. With --all-groups in place of
+GROUP, the options are set in every group.`,
+		Example: "  outrider policy set convoy --files on\n  outrider policy set convoy --add delta --remove bravo --dry-run\n  outrider policy set default --compliance archive\n  outrider policy set convoy --room Convoy\n  outrider policy set --all-groups --location off",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if !f.allGroups {
+				return cobra.ExactArgs(1)(cmd, args)
+			}
+			if len(args) > 0 {
+				return cli.UsageError("GROUP and --all-groups: give one of the two")
+			}
+			return nil
+		},
 		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			q, err := f.request(cmd, args[0])
+			q, err := f.request(cmd, cmd.Flags().Arg(0))
 			if err != nil {
 				return err
 			}
-			q.Push = true
+			q.Push, q.AllGroups = true, f.allGroups
 			return policyIssue(cmd.Context(), a, q, f)
 		},
 	}
 	issueFlags(c, &f)
+	c.Flags().BoolVar(&f.allGroups, "all-groups", false, "set the options in every security group")
 	return c
 }
 
@@ -280,6 +292,9 @@ func showIssued(a *cli.App, v wire.IssuedConfig, f policyFlags) {
 	case v.Withdrawn:
 		a.Printf("the policy of group %s is withdrawn: versions up to %d are invalid\n", cli.Clean(v.Group), v.Sequence)
 		a.Printf("it is sent to every node over the mesh\n")
+		return
+	case len(v.Groups) > 0:
+		a.Printf("new versions of these groups are sent to every node over the mesh: %s\n", cli.Clean(strings.Join(v.Groups, ", ")))
 		return
 	case v.Pushed:
 		a.Printf("version %d of group %s is sent to every node over the mesh\n", v.Sequence, cli.Clean(v.Group))
