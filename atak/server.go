@@ -179,6 +179,9 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	hand, cancel := context.WithTimeout(ctx, handshakeTime)
 	defer cancel()
 	if err := conn.HandshakeContext(hand); err != nil {
+		if isOwnCheck(conn, err) {
+			return
+		}
 		count()
 		s.log.Debug("atak: a connection was refused: no certificate of this bridge", "err", err)
 		return
