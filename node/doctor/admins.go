@@ -8,7 +8,8 @@ type Admins struct {
 	SecretStale bool // a revoked user or node may know the newest network secret
 }
 
-// Advice is the severity of the findings that Advise returns.
+// Advice is the severity of the findings that Advise returns, and of states that are normal
+// without infrastructure, such as having no time server or no node in range.
 const Advice Severity = "advice"
 
 // Advise reports single points of failure in the network's administration. The node itself is

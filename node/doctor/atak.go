@@ -61,7 +61,7 @@ func probeATAK(ctx context.Context, at netip.AddrPort) []Finding {
 	if at.Addr().IsUnspecified() {
 		to = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), at.Port())
 	}
-	if _, err := handshake(ctx, to.String()); err != nil {
+	if _, err := handshake(ctx, to.String(), stream.CheckName); err != nil {
 		return []Finding{found("atak-silent", "address", at.String(), "why", errnoText(err))}
 	}
 	return nil

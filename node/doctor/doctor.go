@@ -20,7 +20,8 @@
 //     proves nothing.
 //   - Warnings make the command exit with status 10, as faults do, since a script asks whether
 //     anything needs doing. So on a machine without AES instructions, which always gets a
-//     warning, the command never exits with 0.
+//     warning, the command never exits with 0. A state that is normal in an air-gapped network
+//     is only [Advice].
 //   - All work is bounded: 2 s for each port probe, 5 s for each external program, 10 s for the
 //     node, and 16 jumps and 100,000 rules for a packet.
 package doctor
@@ -267,7 +268,9 @@ func checkMesh(_ context.Context, e Env) (out []Finding) {
 	}
 	never := !e.Folder.Enrolled && !e.Running.Answers ||
 		e.Running.Answers && e.Running.Uptime >= noPeerGrace && e.Running.Peers == 0
-	if never {
+	if never && e.Running.Enrolled {
+		out = append(out, found("no-peer-yet"))
+	} else if never {
 		seeds := "no address is known, bring the nodes into one network or name gossip.seeds"
 		if all := append(append([]string{}, e.Folder.Seeds...), e.Config.Seeds()...); len(all) > 0 {
 			seeds = join(all)

@@ -35,6 +35,7 @@ const docHead = `# What outrider doctor finds
 
 Each finding with its id (for programs: ` + "`outrider doctor --json`" + `), its message, and its fix. Words in braces stand for what was found. A fault means that something
 does not work or that messages are at risk; a warning means that it works for now, or badly. ` + "`outrider doctor`" + ` exits with 10 if it finds either, otherwise with 0.
+Advice describes a state that is normal in an air-gapped network. It does not affect the exit code, and the JSON output lists it under "notes".
 This page is written from the program's own table: ` + "`go test ./node/doctor -update`" + `.
 
 `
@@ -59,7 +60,7 @@ func TestTable(t *testing.T) {
 		if seen[k.ID] || !regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`).MatchString(k.ID) {
 			t.Errorf("%q: twice, or no id", k.ID)
 		}
-		if k.Severity != Fault && k.Severity != Warning || !strings.HasSuffix(k.Sentence, ".") || k.Cure == "" {
+		if k.Severity != Fault && k.Severity != Warning && k.Severity != Advice || !strings.HasSuffix(k.Sentence, ".") || k.Cure == "" {
 			t.Errorf("%s: severity, sentence or cure", k.ID)
 		}
 		seen[k.ID] = true

@@ -96,7 +96,7 @@ func checkCertificate(ctx context.Context, e Env, listenAddr netip.AddrPort) (ou
 	if listenAddr.Addr().IsUnspecified() {
 		to = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), listenAddr.Port())
 	}
-	cert, err := handshake(ctx, to.String())
+	cert, err := handshake(ctx, to.String(), "")
 	if err != nil {
 		return []Finding{found("page-silent", "address", listenAddr.String(), "why", errnoText(err))}
 	}
@@ -121,10 +121,10 @@ func checkCertificate(ctx context.Context, e Env, listenAddr netip.AddrPort) (ou
 
 // handshake returns the certificate of the TLS server at addr. It does not verify the
 // certificate, which is safe because no data is sent.
-func handshake(ctx context.Context, addr string) (*x509.Certificate, error) {
+func handshake(ctx context.Context, addr, serverName string) (*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}}
+	d := tls.Dialer{Config: &tls.Config{ServerName: serverName, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}}
 	c, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err

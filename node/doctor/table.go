@@ -8,7 +8,7 @@ import (
 // A Severity says how bad a finding is.
 type Severity string
 
-// The severities of Examine's findings. Either makes `outrider doctor` exit with a non-zero code.
+// The severities of problems; see also [Advice]. Either makes `outrider doctor` exit with a non-zero code.
 const (
 	Fault   Severity = "fault"   // something does not work, or messages are at risk
 	Warning Severity = "warning" // works for now, or works badly
@@ -46,7 +46,7 @@ var Kinds = []Kind{
 		"If this clock is wrong, set it. If it is right, run `outrider clock confirm` with today's date, and have that admin's clock checked (`outrider admin list`)."},
 	{"clock-hidden", Warning, "The running node is not permitted to read the kernel's clock status: NTP and GPS are ignored.",
 		"Allow it in the unit, behind all other lines of that name: `SystemCallFilter=adjtimex clock_adjtime clock_adjtime64`. The package's unit does. A container needs a seccomp profile that allows `adjtimex`."},
-	{"clock-unsynchronised", Warning, "The clock is not synchronised and will drift.", "Run chrony, systemd-timesyncd or gpsd. Without any of them, check the clock and run `outrider clock confirm` with today's date while the node is up."},
+	{"clock-unsynchronised", Advice, "The clock is not synchronised and will drift.", "Run chrony, systemd-timesyncd or gpsd. Without any of them, check the clock and run `outrider clock confirm` with today's date while the node is up."},
 	{"disk-full", Fault, "The disk of {dir} is full: {free} free. Users can read, but new messages are refused.", "Free {missing} on it (`du -xsh /*`), or move the data directory to a larger disk."},
 	{"disk-inodes", Fault, "The disk of {dir} is out of inodes, though it has {free} free.", "Delete small files on it, or recreate the file system with more inodes (`mkfs.ext4 -N`)."},
 	{"disk-below-floor", Fault, "The disk of {dir} has {free} free, less than the reserve of {floor}: new messages are refused.", "Free {missing} on it, or lower store.free_floor_mb."},
@@ -69,7 +69,8 @@ var Kinds = []Kind{
 	{"wrong-network", Warning, "Nodes of another network are in range: {count} packets could not be decrypted with this network's keys, most recently {last}.", "If they should be yours, one side has joined the wrong network or has an old key: compare `outrider status` on both. Else give one network other ports."},
 	{"no-peer-ever", Fault, "This node never heard another one: it has never met its network.", "Check cable, antenna and radio, that the other side is up (`outrider status` there), and that one of these can be reached: {seeds}. " +
 		"If their addresses have changed, add a current one to gossip.seeds; on one LAN nodes find each other automatically if 7410/udp is allowed. You can also sync by USB drive: `outrider carry`."},
-	{"peers-silent", Warning, "None of the {count} known nodes answers at its last address. Last heard: {heard}.", "If they should be near, see that they are up and that no firewall drops 7410/udp on either side " +
+	{"no-peer-yet", Advice, "This node has had no link to another node yet.", "That is normal for a network's first node, and for one that only USB drives reach. If another should be in range, run `outrider doctor` there."},
+	{"peers-silent", Advice, "None of the {count} known nodes answers at its last address. Last heard: {heard}.", "If they should be near, see that they are up and that no firewall drops 7410/udp on either side " +
 		"(`outrider config ports`): on one LAN nodes find each other automatically. Behind a router name a new address of one of them in gossip.seeds. Nothing is lost meanwhile."},
 	{"channel-full", Warning, "The channel on {interface} ({rate}) is overloaded, and its backlog is {age} old. Airtime: {airtime}.", "{relief} If it lasts, use a faster radio mode or fewer nodes per channel. Urgent messages still go first."},
 	{"channel-jammed", Warning, "The channel on {interface} is jammed: the radios' queues are full, and even urgent messages wait.", "If its rate has just fallen, the nodes hold back and recover within minutes. Otherwise stop other programs' traffic on it, and update nodes of earlier releases."},
