@@ -47,7 +47,7 @@ type Chat interface {
 // Shares reads the node's own position and sends the users' live shares.
 type Shares struct {
 	d        Deps
-	receiver *position.Source
+	receiver *receiver
 	wake     chan struct{} // capacity 1; signals a new share or position
 	followed chan struct{} // capacity 1; signals a new entry in emergencies
 
@@ -67,10 +67,8 @@ var _ Position = (*Shares)(nil)
 // New returns a node's Shares. Nothing is opened before Run.
 func New(d Deps) *Shares {
 	gpsd, device := d.Settings.PositionSource()
-	receiver := position.New(position.Options{GPSD: gpsd, Device: device, Log: d.Log})
-	receiver.OnTime(d.Time)
 	return &Shares{
-		d: d, receiver: receiver, followed: make(chan struct{}, 1),
+		d: d, receiver: newReceiver(position.Options{GPSD: gpsd, Device: device, Log: d.Log}, d.Time), followed: make(chan struct{}, 1),
 		wake: make(chan struct{}, 1), sent: make(map[chat.MessageID]time.Time), device: make(map[identity.UserID]position.Fix),
 	}
 }
