@@ -39,6 +39,7 @@ var hostedPersonas = []persona{
 	{"no-typing", httpd.Member, "typing"},
 	{"no-atak", httpd.Member, "atak"},
 	{"no-guests", httpd.Member, "guests"},
+	{"no-operate", httpd.Member, "may-operate"},
 }
 
 var otherPersonas = []persona{
@@ -72,12 +73,12 @@ func TestEveryRouteAsEveryCaller(t *testing.T) {
 	clients["member"].must(t, "POST /v1/rooms", map[string]any{"title": "Ops", "members": []string{"blocked", "no-files"}}, nil)
 	wait.Until(t, "the guest to see the room's members", func() bool { return clients["blocked"].sees(t, "GET /v1/rooms", "no-files") })
 	for _, p := range hostedPersonas {
+		settings := map[string]string{"may-operate": "on"} // also for guests, who must gain nothing by it
 		if p.off != "" {
-			operator.must(t, "POST /v1/configs", wire.NewConfig{
-				Group: p.name, Members: []string{p.name}, Settings: map[string]string{p.off: "off"}, Push: true, AdminPassword: adminPassword,
-			}, nil)
-			wait.Until(t, "the policy", func() bool { return clients[p.name].sees(t, "GET /v1/policy", p.name) })
+			settings[p.off] = "off"
 		}
+		operator.must(t, "POST /v1/configs", wire.NewConfig{Group: p.name, Members: []string{p.name}, Settings: settings, Push: true, AdminPassword: adminPassword}, nil)
+		wait.Until(t, "the policy", func() bool { return clients[p.name].sees(t, "GET /v1/policy", p.name) })
 	}
 	operator.must(t, "POST /v1/network/revocations", wire.AdminCall{Kind: "user", Who: "revoked", AdminPassword: adminPassword}, nil)
 
@@ -137,6 +138,8 @@ func checkDisclosure(t *testing.T, clients map[string]*apiClient) {
 		{"GET /v1/position", "", outsiders + " no-location"},
 		{"POST /v1/locations", `{"to":"member","here":true}`, outsiders + " no-location"},
 		{"POST /v1/locations/live", `{"to":"member","for_s":600}`, outsiders + " no-location"},
+		{"GET /v1/this-node", "", outsiders + " no-operate"},
+		{"GET /v1/this-node/log", "", outsiders + " no-operate"},
 		{"GET /v1/peers", "", outsiders},
 		{"POST /v1/linking/code", "", outsiders},
 		{"GET /v1/links", "", outsiders},

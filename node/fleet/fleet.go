@@ -47,6 +47,8 @@ type Box struct {
 	File    func() (config.Config, error)        // reads the settings file, without remote settings
 	Editor  config.Editor                        // saves settings that the node changes while it runs
 	Restart func()                               // stops the node, so that its supervisor starts it again
+
+	HostHelper string // the socket of the package's privileged helper, or ""
 }
 
 // Deps holds what a Manager needs from its node.

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,8 +38,8 @@ and data directory, and prints each problem with its fix. The node need not be
 running. Apart from one temporary file and a brief test of the ports, it only
 reads. As root it also sees firewall rules and which program uses a port.
 
-It exits with 10 if it finds a problem. Advice about having only one admin or no
-recovery sheet does not affect the exit code.
+It exits with 10 if it finds a problem. Advice, such as about having only one
+admin, no time server or no node in range, does not affect the exit code.
 
 With --repair it repairs corrupt files of a stopped node and lists what it did.
 The originals go into quarantine (at most 64 files and 64 MB; the oldest are
@@ -54,10 +55,11 @@ dropped first). A node does the same at each start.`,
 			if err != nil {
 				return err
 			}
+			found, notes := doctor.Split(found)
 			if advice := adminAdvice(cmd.Context(), a); a.JSON {
-				err = a.Emit(map[string]any{"findings": found, "advice": advice})
+				err = a.Emit(map[string]any{"findings": found, "advice": advice, "notes": notes})
 			} else {
-				showDoctor(a, append(advice, found...))
+				showDoctor(a, slices.Concat(advice, notes, found))
 			}
 			if err == nil && len(found) > 0 {
 				err = &cli.Failure{Exit: cli.ExitFault, Code: "faults_found", Message: cli.Plural(len(found), "finding", "findings")}

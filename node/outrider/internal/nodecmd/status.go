@@ -55,7 +55,11 @@ func showStatus(a *cli.App, s wire.Status) {
 		a.Printf("refused  %s\n", cli.Clean(r))
 	}
 	for _, w := range s.Warnings {
-		a.Printf("warning  %s\n         %s\n", cli.Clean(w.Message), cli.Clean(w.Hint))
+		label := "warning"
+		if w.Code == "clock_unconfirmed" || w.Code == "age_uncertain" { // normal without NTP or GPS
+			label = "note"
+		}
+		a.Printf("%-8s %s\n         %s\n", label, cli.Clean(w.Message), cli.Clean(w.Hint))
 	}
 	bearers := map[string]int{}
 	for _, u := range s.Users {

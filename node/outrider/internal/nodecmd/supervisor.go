@@ -61,7 +61,7 @@ func expectedVersion(dir, ownVersion string) string {
 // and to follow their orders.
 func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet.Box {
 	return fleet.Box{
-		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file),
+		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file), HostHelper: a.Env("OUTRIDER_HOST_HELPER"),
 		File: func() (config.Config, error) {
 			c, _, err := datadir.LoadSettingsFile(a, file)
 			return c, err
@@ -71,7 +71,7 @@ func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet
 			if _, _, err := datadir.LoadSettingsFile(a, file); err != nil {
 				e.Mistakes = settingsErrors(err)
 			}
-			for _, f := range doctor.Examine(ctx, e) {
+			for _, f := range doctor.ForAdmins(doctor.Examine(ctx, e)) {
 				out = append(out, note.Finding{ID: f.ID, Fault: f.Severity == doctor.Fault, Sentence: f.Sentence, Cure: f.Cure})
 			}
 			return out
