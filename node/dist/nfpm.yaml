@@ -63,6 +63,15 @@ contents:
   - src: node/dist/carry-plugged
     dst: /usr/lib/outrider/carry-plugged
     file_info: {mode: 0755, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/host-helper
+    dst: /usr/lib/outrider/host-helper
+    file_info: {mode: 0755, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-host.socket
+    dst: /usr/lib/systemd/system/outrider-host.socket
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-host@.service
+    dst: /usr/lib/systemd/system/outrider-host@.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider.desktop
     dst: /usr/share/applications/outrider.desktop
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
