@@ -2,12 +2,14 @@
 // The screens for security groups (the users to whom one policy applies) and their policies. Each
 // change is previewed with a dry run before it is applied. The API calls a policy a "config", and a
 // policy option a "switch".
-import { h } from '../lib/dom.mjs';
-import { currentLanguage, fullTime, has, t } from '../lib/i18n.mjs';
+import { h, replace } from '../lib/dom.mjs';
+import { currentLanguage, fullTime, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
-import { get, may, rehearse } from './calls.mjs';
+import { get, may, mayAll, rehearse } from './calls.mjs';
 import { delivery } from './links.mjs';
-import { act, actions, button, card, check, chip, choice, chooser, confirm, english, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, check, chip, confirm, english, explain, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet } from './parts.mjs';
+import { optionsForm, switchName, valueText } from './policyform.mjs';
+import { ALL_GROUPS, DEFAULT_GROUP, compare, offers } from './policylayout.mjs';
 
 /** @typedef {import('./people.mjs').Person} Person */
 /**
@@ -19,93 +21,73 @@ import { act, actions, button, card, check, chip, choice, chooser, confirm, engl
  * @typedef {{ group: string, sequence: number, issued?: string, withdrawn?: boolean, pushed?: boolean, pending?: boolean, conflict?: boolean, members?: { user_id: string, name: string }[], settings?: Record<string, string> }} Config
  */
 
-const DEFAULT_GROUP = 'default';
+const OPERATORS = 'node-operators'; // the group that is suggested for the option may-operate
 const GROUP_NAME = /^[a-z0-9][a-z0-9-]*$/;
-const MAX_LOGO = 8192; // policy.MaxLogo
-const PNG = /^iVBORw0KGgo.*/; // in base64
-const COLOURS = ['grey', 'green', 'purple', 'blue', 'red', 'orange', 'yellow']; // policy.Colours
-const NETWORK_WIDE = ['hardened', 'sso-provider', 'login-text', 'login-logo'];
 
 const title = (/** @type {string} */ group) => (group === DEFAULT_GROUP ? t('admin.group.default') : named(group));
-const switchName = (/** @type {string} */ name) => word(`admin.switch.${name}`, name);
-const hint = (/** @type {Switch} */ s) => (has(`admin.hint.${s.name}`) ? t(`admin.hint.${s.name}`) : english(s.help.replace('on or off: ', '')));
-const valueText = (/** @type {string} */ value) => (value === 'on' || value === 'off' ? t(`admin.value.${value}`) : label(value.replace(PNG, 'PNG'), 60));
 const setting = (/** @type {[string, string]} */ [name, value]) => `${switchName(name)}: ${valueText(value)}`;
 
 /** @param {Config} c */
 const summary = (c) => [c.group === DEFAULT_GROUP ? null : chip(t('admin.group.count', { n: c.members?.length ?? 0 })), Object.entries(c.settings ?? {}).map((s) => chip(setting(s), 'wait'))];
 
+/** Says what setting an option to a value does. @type {(option: Switch, value: string) => string} */
+function optionSentence(option, value) {
+  const about = { option: switchName(option.name), value: valueText(value) };
+  if (option.kind === 'on_off') return t(value === 'on' ? 'admin.policy.on' : 'admin.policy.off', about);
+  return t(value === option.default ? 'admin.policy.reset' : 'admin.policy.set', about);
+}
+
 /**
- * Lists the changes from policy version `a` to version `b`. The node describes changes only in
- * English, so for other languages the page compares the versions itself.
- * @type {(a: Config, b: Config, table: Switch[]) => unknown}
+ * Lists the changes from policy version `a` to version `b`, in the page's language. The options in
+ * `requested` are listed even if both have the same value, because another group may not.
+ * @type {(a: Config, b: Config, table: Switch[], requested: object) => unknown}
  */
-function differences(a, b, options) {
+function differences(a, b, options, requested) {
   const namesOnlyIn = (/** @type {Config} */ x, /** @type {Config} */ y) => (x.members ?? []).filter((m) => !y.members?.some((o) => o.user_id === m.user_id)).map((m) => label(m.name)).join(', ');
   const value = (/** @type {Config} */ c, /** @type {Switch} */ s) => c.settings?.[s.name] ?? s.default;
   const added = namesOnlyIn(b, a);
   const removed = namesOnlyIn(a, b);
-  return points([added && t('admin.group.come', { names: added }), removed && t('admin.group.go', { names: removed }),
-    ...options.filter((s) => value(a, s) !== value(b, s)).map((s) => `${setting([s.name, value(a, s)])} → ${valueText(value(b, s))}`)].filter(Boolean));
+  const changed = options.filter((s) => s.name in requested || (a.group !== ALL_GROUPS && offers(a.group, s.name) && value(a, s) !== value(b, s)));
+  return points([added && t('admin.group.come', { names: added }), removed && t('admin.group.go', { names: removed }), ...changed.map((s) => optionSentence(s, value(b, s)))].filter(Boolean));
+}
+
+/** The page's list of changes, and below it the node's sentences about each user. @type {(list: unknown, sentences?: string[]) => unknown} */
+function previewText(list, sentences = []) {
+  const affected = h('details', { open: currentLanguage() === 'en' }, h('summary', t('admin.group.told')), points(sentences.map(english)));
+  return h('div', { id: 'preview' }, list, sentences.length > 0 && affected);
+}
+
+const groupNames = (/** @type {string[]} */ groups) => groups.map((group) => (group === DEFAULT_GROUP ? t('admin.group.default') : label(group))).join(', ');
+const send = (/** @type {object} */ body) => act('/configs', body).then(() => t('admin.sent'));
+
+/** Like preview, for options that are set in every group. @type {(table: Switch[], settings: object) => Promise<void>} */
+async function previewForAll(options, settings) {
+  const body = { all_groups: true, push: true, settings };
+  const next = await rehearse('/configs', body);
+  document.querySelector('dialog')?.remove(); // the preview for one group
+  confirm(t('admin.policy.apply_all'), [h('p', { id: 'reached', class: 'strong' }, t('admin.policy.reached', { groups: groupNames(next.groups) })),
+    previewText(differences({ group: ALL_GROUPS, sequence: 0 }, next, options, settings), next.sentences), quiet(t('admin.group.spreads'))], () => send(body));
 }
 
 /**
  * Shows what a change would do, and applies it once the admin confirms.
- * @type {(now: Config, table: Switch[], change: object) => Promise<void>}
+ * @type {(now: Config, table: Switch[], change: { settings?: object, add?: string[], remove?: string[], back?: number }) => Promise<void>}
  */
 async function preview(current, options, change) {
   const body = { group: current.group, push: true, ...change };
   const next = await rehearse('/configs', body);
-  const nodeChanges = points((next.changes ?? []).map(english));
+  const { settings = {}, add = [], remove = [] } = change;
   const isNewGroup = next.new && current.group !== DEFAULT_GROUP;
+  const fitsAll = !isNewGroup && add.length + remove.length === 0 && Object.keys(settings).every((name) => offers(ALL_GROUPS, name));
+  const problem = h('p', { class: 'error', role: 'alert' });
+  const widen = button(t('admin.policy.widen'), () => previewForAll(options, settings).catch((cause) => replace(problem, explain(cause))), { id: 'widen', kind: 'wide' });
   const deliveryChoice = delivery();
   confirm(t(isNewGroup ? 'admin.group.create' : 'admin.group.apply'), [
     isNewGroup ? notice(t('admin.group.born', { group: label(current.group) }), next.like ? [' ', t('admin.group.like', { group: label(next.like) })] : null) : null,
-    h('div', { id: 'preview' }, currentLanguage() === 'en' ? nodeChanges : [differences(current, next, options), h('details', h('summary', t('admin.group.told')), nodeChanges)]),
+    next.not_reached && h('div', { id: 'not-reached' }, notice(t('admin.policy.not_reached', { groups: groupNames(next.not_reached) })), fitsAll && [actions(widen), problem]),
+    previewText(differences(current, next, options, settings), next.sentences),
     quiet(t('admin.group.spreads')), deliveryChoice.el,
-  ], () => deliveryChoice.run({ kind: 'policy', policy: body }, () => act('/configs', body).then(() => t('admin.sent'))));
-}
-
-/** @type {(id: string, s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
-function imageControl(id, s, value) {
-  const keep = check(`${id}-on`, switchName(s.name), value !== s.default);
-  const state = h('p', { class: 'quiet', id: 'logo-state', role: 'status' });
-  let image = value;
-  const choose = chooser(id, t('admin.logo.choose'), async ([file]) => {
-    if (file.size > MAX_LOGO) throw mend(t('admin.logo.choose'));
-    image = btoa(String.fromCharCode(...new Uint8Array(await file.arrayBuffer())));
-    keep.input.checked = true;
-    state.textContent = valueText(image);
-  }, { accept: 'image/png' });
-  return { el: h('div', keep.el, choose, state), value: () => (keep.input.checked ? image : s.default) };
-}
-
-/** @type {(id: string, s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
-function tagControl(id, s, value) {
-  const [, was = 'red', words = ''] = /^(\w+):(.*)/.exec(value) ?? [];
-  const name = line(id, { value: words });
-  const colour = choice('tag-colour', t('admin.tag.colour'), COLOURS.map((c) => [c, t(`admin.colour.${c}`)]), was);
-  const paint = () => { colour.el.hidden = name.value.trim() === ''; };
-  name.addEventListener('input', paint);
-  paint();
-  return { el: h('div', field(switchName(s.name), name, hint(s)), colour.el), value: () => (colour.el.hidden ? s.default : `${colour.value()}:${name.value.trim()}`) };
-}
-
-/**
- * Builds the input that suits a policy option's kind.
- * @type {(s: Switch, value: string) => { el: HTMLElement, value: () => string }}
- */
-function control(s, value) {
-  const id = `switch-${s.name}`;
-  if (s.kind === 'on_off') {
-    const box = check(id, [switchName(s.name), h('span', { class: 'quiet' }, hint(s))], value === 'on');
-    return { el: box.el, value: () => (box.input.checked ? 'on' : 'off') };
-  }
-  if (s.kind === 'image') return imageControl(id, s, value);
-  if (s.name === 'tag') return tagControl(id, s, value);
-  const shown = value === s.default ? '' : value;
-  const input = s.kind === 'lines' ? h('textarea', { id, rows: 3, value: shown }) : line(id, { value: shown });
-  return { el: field(switchName(s.name), input, hint(s)), value: () => input.value.trim() || s.default };
+  ], () => deliveryChoice.run({ kind: 'policy', policy: body }, () => send(body)));
 }
 
 /** @type {(now: Config, people: Person[]) => { el: unknown, change: () => { add: string[], remove: string[] } }} */
@@ -118,7 +100,7 @@ function memberEditor(current, people) {
   search.addEventListener('input', () => boxes.forEach((b) => { b.el.hidden = !b.folded.includes(fold(search.value.trim())); }));
   const toggledTo = (/** @type {boolean} */ to) => boxes.filter((b) => b.input.checked === to && memberIds.has(b.id) !== to).map((b) => b.id);
   return {
-    el: card(t('admin.group.members'), current.group === DEFAULT_GROUP ? quiet(t('admin.group.default.about')) : [search, h('div', { class: 'columns members' }, boxes.map((b) => b.el))]),
+    el: current.group === DEFAULT_GROUP ? quiet(t('admin.group.default.about')) : card(t('admin.group.members'), [search, h('div', { class: 'columns members' }, boxes.map((b) => b.el))]),
     change: () => ({ add: toggledTo(true), remove: toggledTo(false) }),
   };
 }
@@ -135,14 +117,12 @@ function versionHistory(current, options, versions) {
 /** @type {(now: Config, table: Switch[], people: Person[]) => unknown} */
 function editor(current, options, people) {
   const membership = memberEditor(current, people);
-  const switches = options.filter((s) => current.group === DEFAULT_GROUP || !NETWORK_WIDE.includes(s.name)).map((s) => ({ s, was: current.settings?.[s.name] ?? s.default })).map((x) => ({ ...x, ...control(x.s, x.was) }));
-  const tak = switches.filter((x) => x.s.name.startsWith('tak-'));
-  const optionColumns = (/** @type {boolean} */ plain) => h('div', { class: 'columns' }, switches.filter((x) => !tak.includes(x) && (x.s.kind === 'on_off') === plain).map((x) => x.el));
-  const parts = h('fieldset', { class: 'bare stack', disabled: !may('config') }, membership.el, card(t('admin.group.switches'), optionColumns(true)), card(t('admin.group.limits'), quiet(t('admin.group.limits.about')), optionColumns(false)),
-    card(t('admin.group.tak'), h('div', { class: 'columns' }, tak.map((x) => x.el))));
+  const inputs = optionsForm(options.filter((s) => offers(current.group, s.name)), current.settings ?? {}, []);
+  if (current.group === OPERATORS && current.sequence === 0 && mayAll()) inputs.suggest('may-operate', 'on');
+  const parts = h('fieldset', { class: 'bare stack', disabled: !may('config') }, membership.el, inputs.el);
   if (!may('config')) return parts;
   return form('policy', t('admin.group.review'), [parts], () => {
-    const settings = Object.fromEntries(switches.filter((x) => x.value() !== x.was).map((x) => [x.s.name, x.value()]));
+    const settings = inputs.changes();
     const { add, remove } = membership.change();
     if (current.sequence > 0 && add.length + remove.length + Object.keys(settings).length === 0) throw mend(t('admin.nothing'));
     return preview(current, options, { settings, add, remove });
@@ -159,8 +139,8 @@ function groupScreen(group) {
     reference ??= await Promise.all([get('/network/people'), get('/configs/switches')]);
     const [policy, issued] = await Promise.all([get('/policy'), get('/configs')]);
     const ofGroup = (/** @type {Config[]} */ list) => list.filter((c) => c.group === group);
-    // A new group starts with the options of the group named "default", except for the tag option.
-    const inherited = Object.entries(policy.configs.find((/** @type {Config} */ c) => c.group === DEFAULT_GROUP)?.settings ?? {}).filter(([name]) => name !== 'tag');
+    // A new group starts with the options of the group named "default", except for those that stay with it.
+    const inherited = Object.entries(policy.configs.find((/** @type {Config} */ c) => c.group === DEFAULT_GROUP)?.settings ?? {}).filter(([name]) => !['tag', 'meshtastic-bridge', 'require-lock'].includes(name));
     /** @type {Config} */
     const current = ofGroup(policy.configs)[0] ?? { group, sequence: 0, settings: Object.fromEntries(inherited) };
     // A version may have been issued as a config link but not yet applied on this node. The next
@@ -171,6 +151,28 @@ function groupScreen(group) {
   };
   return screen(title(group), live(load, ({ now: current, versions }) => [current.pending ? notice(t('admin.links.pending')) : null, editor(current, reference[1].switches, reference[0].people), versionHistory(current, reference[1].switches, versions)]).el);
 }
+
+/** Puts the group "default" first, whether or not it has a policy. @type {(configs: Config[]) => Config[]} */
+const withDefault = (configs) => [configs.find((c) => c.group === DEFAULT_GROUP) ?? { group: DEFAULT_GROUP, sequence: 0 }, ...configs.filter((c) => c.group !== DEFAULT_GROUP)];
+
+function allGroupsScreen() {
+  /** @type {Switch[]} */
+  let options;
+  const load = async () => {
+    options ??= (await get('/configs/switches')).switches;
+    return compare(withDefault((await get('/policy')).configs).map((c) => c.settings ?? {}));
+  };
+  return screen(t('admin.policy.all'), quiet(t('admin.policy.all.about')), live(load, ({ settings, mixed }) => {
+    const inputs = optionsForm(options.filter((s) => offers(ALL_GROUPS, s.name)), settings, mixed);
+    return form('policy', t('admin.group.review'), [h('div', { class: 'stack' }, inputs.el)], () => {
+      if (Object.keys(inputs.changes()).length === 0) throw mend(t('admin.nothing'));
+      return previewForAll(options, inputs.changes());
+    });
+  }).el);
+}
+
+/** @type {(id: string, text: string, group: string) => HTMLElement} */
+const groupLink = (id, text, group) => h('a', { class: 'button', id, href: `#groups/${group}` }, h('span', text));
 
 function newGroup() {
   const name = line('group-name', { maxlength: 64 });
@@ -185,9 +187,11 @@ function newGroup() {
 /** @param {string} group */
 export function groupsScreen(group) {
   if (GROUP_NAME.test(group)) return groupScreen(group);
-  return screen(t('admin.nav.groups'), may('config') ? actions(button(t('admin.group.new'), newGroup, { id: 'group-new', kind: 'primary', sign: 'plus' })) : null,
+  if (group === ALL_GROUPS && may('config')) return allGroupsScreen();
+  return screen(t('admin.nav.groups'), may('config') ? actions(button(t('admin.group.new'), newGroup, { id: 'group-new', kind: 'primary', sign: 'plus' }),
+    groupLink('groups-all', t('admin.policy.all'), ALL_GROUPS), mayAll() && groupLink('groups-operators', t('admin.policy.operators'), OPERATORS)) : null,
     live(() => get('/policy'), (/** @type {{ configs: Config[] }} */ { configs }) => {
-      const all = [configs.find((c) => c.group === DEFAULT_GROUP) ?? { group: DEFAULT_GROUP, sequence: 0 }, ...configs.filter((c) => c.group !== DEFAULT_GROUP)];
+      const all = withDefault(configs);
       return rows(all.map((c, i) => row(`group-${i}`, title(c.group), [summary(c), c.settings ? null : chip(t('admin.group.open'), 'good')], `#groups/${c.group}`, 'options')));
     }).el);
 }
