@@ -75,7 +75,7 @@ func TestA15A17A18TheLoginScreen(t *testing.T) {
 
 	d := enter(alice, wide)
 	d.open("groups", "#group-0")
-	d.press("#group-0", "#switch-reauthenticate")
+	d.press("#group-0", "#section-logins summary", "#switch-reauthenticate")
 	d.Must(d.Choose("#switch-login-logo", logo(70)))
 	d.Shows("#logo-state", "PNG")
 	d.press("#policy-submit")

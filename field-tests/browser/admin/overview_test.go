@@ -29,7 +29,8 @@ func TestOverviewShowsTheMeshAndWhatNeedsAttention(t *testing.T) {
 	d.Shows("#mesh-picture .apart", "bob")
 	d.Judge("overview-phone")
 
-	d.open("groups/default", "#switch-tag")
+	d.open("groups/default", "#switch-files")
+	d.press("#section-messages summary", "#section-advanced summary")
 	d.Shows("label:has(#switch-tcp-only)", "forbid UDP")
 	d.fill("#switch-tag", "EXERCISE")
 	d.press(`#tag-colour [value="blue"]`, "#policy-submit")

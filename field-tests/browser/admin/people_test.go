@@ -156,7 +156,7 @@ func TestGroupsOnAPhone(t *testing.T) {
 	d.finish("confirm")
 	d.Shows(".lines", "Version 1")
 
-	d.press("#switch-files")
+	d.press("#switch-files", "#section-messages summary", "#section-tak summary")
 	d.fill("#switch-max-lifetime", "soon")
 	d.press("#policy-submit")
 	d.Shows("#policy .error", "max-lifetime")

@@ -2,6 +2,7 @@
 // Storage locks on the Nodes screen: who has none, recovering a locked node, and erasing a revoked one.
 import { h } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
+import { backupButton } from './backups.mjs';
 import { mayAll, rehearse } from './calls.mjs';
 import { act, actions, button, chip, confirm, field, form, line, named, quiet, sheet } from './parts.mjs';
 
@@ -36,5 +37,5 @@ export function noteShown(id) {
   lastShown = id;
 }
 
-export const captureActions = () => (mayAll() ? actions(button(t('admin.lock.recover'), showRecover, { id: 'nodes-recover' }),
+export const captureActions = () => (mayAll() ? actions(button(t('admin.lock.recover'), showRecover, { id: 'nodes-recover' }), backupButton(),
   button(t('admin.erase'), () => showErase(lastShown), { id: 'nodes-erase', kind: 'danger' })) : null);

@@ -16,6 +16,7 @@ export default {
   'nav.people': 'People',
   'nav.map': 'Map',
   'nav.files': 'Files',
+  'nav.node': 'This node',
   'nav.more': 'More',
   'nav.mesh': 'Mesh',
   'nav.status': 'Status',

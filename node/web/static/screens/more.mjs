@@ -27,13 +27,17 @@ export function moreView({ onlogout }) {
   const row = (/** @type {string} */ screen) => h('li', h('a', { class: 'row', href: `#/${screen}` }, h('span', { class: 'file-icon-box' }, icon(screen)),
     h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, t(`nav.${screen}`)), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t(`more.${screen}`))), screen === 'status' ? warning : null),
     icon('back', 'onward')));
-  const paintErase = () => { eraseRow.hidden = setting('may-erase').value !== 'on'; };
-  const subscriptions = [on('status', paint), on('policy', paintErase)];
+  const nodeRow = row('node');
+  const paintRights = () => {
+    eraseRow.hidden = setting('may-erase').value !== 'on';
+    nodeRow.hidden = setting('may-operate').value !== 'on';
+  };
+  const subscriptions = [on('status', paint), on('policy', paintRights)];
   paint();
-  paintErase();
+  paintRights();
   return {
     el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' },
-      dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')), ['settings', 'mesh', 'status'].map(row),
+      dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')), nodeRow, ['settings', 'mesh', 'status'].map(row),
       dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what')),
       dialogRow('more-apps', apps, 'position', t('more.apps'), t('more.apps.what')),
       dialogRow('more-link', linking, 'qr', t('more.link'), t('more.link.what')),

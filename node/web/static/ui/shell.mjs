@@ -13,7 +13,8 @@ import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
 
 const NAV = ['chats', 'map', 'people', 'files', 'more'];
-const BELOW_MORE = ['mesh', 'status', 'settings'];
+const BELOW_MORE = ['mesh', 'status', 'settings', 'node'];
+const panelModules = onDemand('../panel/panel.mjs');
 const SCREENS = [...NAV.slice(1), ...BELOW_MORE];
 const BADGES = { chats: 'nav-badge', more: 'nav-warn' };
 const AGES_MS = 15000;
@@ -186,6 +187,7 @@ function go(s) {
 
 function screenOf(s, { screen, kind, id }) {
   if (screen === 'map') return fetched(screen, mapModules, (map) => map.mapView());
+  if (screen === 'node') return fetched(screen, panelModules, (panel) => panel.panelView());
   if (screen !== 'chats') return fetched(screen, screenModules, (screens) => screens[screen](s.actions));
   const chatView = (to, conversation) => fetched(screen, chatModules, (chat) => chat.chatView(to, conversation));
   if (kind === 'u') return chatView(withPerson(id), model.conversationIn(withPerson(id))?.id ?? null);

@@ -275,6 +275,8 @@ export default {
   'status.no_network': 'none yet',
   'status.full': 'The store is nearly full. When it is full, new messages are refused; nothing of yours is lost.',
 
+  'more.node': 'Radio silence, clock, radios, hotspot, backup',
+  'warn.notes': 'For your information',
   'warn.title': 'Warnings',
   'warn.age_uncertain': 'How long this node was switched off is not known: messages may live longer here than meant.',
   'warn.age_uncertain.todo': 'Nothing is lost. Connect GPS or NTP to the node and it is counted.',
