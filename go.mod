@@ -3,6 +3,7 @@ module outrider
 go 1.26.0
 
 require (
+	aead.dev/minisign v0.3.0
 	filippo.io/edwards25519 v1.2.0
 	filippo.io/mldsa v1.0.0
 	github.com/bluenviron/gortsplib/v5 v5.6.4

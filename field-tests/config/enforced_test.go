@@ -83,6 +83,7 @@ var proofs = map[string]struct {
 	"may-operate":      {list: []proof{{"own", "api", "node TestThisNodeNeedsThePolicyAndASession"}}, oneEnd: "it rules the equipment of the user's node"},
 	"may-erase":        {list: []proof{{"own", "api", "field-tests/capture TestErasingNeedsPolicyPasswordAndConfirmation"}}, oneEnd: "it rules the disk of the user's node"},
 	"hardened":         {list: []proof{{"own", "api", "node TestHardenedTokensReachNoMailOrKeys"}}, oneEnd: ownLogin},
+	"release-key":      {list: []proof{{"own", "command", "field-tests/fleet TestPinnedReleaseKey"}}, oneEnd: "it rules what an admin's node signs"},
 	"sso-provider":     {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},
 	"sso-grace":        {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},
 	"reauthenticate":   {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},

@@ -116,7 +116,7 @@ func Judge(versions []Version) State {
 // is the highest withdrawn version number, or 0.
 func judgeGroup(list []Version) (g Group, withdrawn uint64) {
 	full, _ := inForce(without(list, func(v Version) bool { return v.Limited }))
-	if !full.Compliance.IsZero() || full.Switches.Hardened {
+	if !full.Compliance.IsZero() || full.Switches.Hardened || full.Switches.ReleaseKey != "" {
 		list = without(list, func(v Version) bool { return v.Limited && v.Withdrawn && v.Sequence >= full.Sequence })
 	}
 	g, withdrawn = inForce(list)

@@ -86,6 +86,7 @@ type Switches struct {
 	LoginText   string // one paragraph per line
 	LoginLogo   string // the bytes of a PNG file
 	Hardened    bool   // see State.Hardened
+	ReleaseKey  string // the minisign public key that must have signed the binaries of an update
 }
 
 // Allowed holds the default of every option.
@@ -221,6 +222,8 @@ var Table = []Switch{
 		Help: "CHANNEL@NODE: a public room that the node may join to a plain Meshtastic channel; repeatable; none", Says: "public rooms are READABLE BY OTHERS on the Meshtastic channels %s"},
 	{Name: "hardened", key: 34, NetworkWide: true, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.Hardened }),
 		Help: "on or off: the rules of outrider network harden (group default only)", Says: "the network is hardened"},
+	{Name: "release-key", key: 35, NetworkWide: true, Privileged: true, field: releaseKey(func(c *Config) *string { return &c.Switches.ReleaseKey }),
+		Help: "the minisign public key that must have signed an update's release; none (group default only)", Says: "updates need a release that is signed with the key %s"},
 	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),
 		Help: "the OpenID Connect issuer and client id, with a space between them; none (group default only)", Says: "the identity provider is %s"},
 	{Name: "sso-grace", key: 53, field: grace(func(c *Config) *time.Duration { return &c.Switches.SSOGrace }),
