@@ -258,6 +258,7 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 		c.Switches.Tag = ""               // a group without a tag uses that of "default"
 		c.Switches.MeshtasticBridges = "" // bridges belong to the rooms of "default"
 		c.Switches.Hardened = false       // only "default" has this option
+		c.Switches.ReleaseKey = ""        // and this one
 		c.Switches.RequireLock = false    // that of "default" applies to all groups
 	}
 	if q.Back != nil {

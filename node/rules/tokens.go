@@ -50,6 +50,7 @@ func checkTokenChange(state policy.State, base policy.Group, c policy.Config) er
 	if old.Sequence == 0 || old.Withdrawn {
 		old = policy.Config{Switches: defaults.Switches, KeepTracks: defaults.KeepTracks}
 		old.Switches.Hardened, old.Switches.MeshtasticBridges = false, "" // as nextConfig begins a group
+		old.Switches.ReleaseKey = ""
 	}
 	added, removed := except(c.Members, old.Members), except(old.Members, c.Members)
 	switch {
