@@ -91,7 +91,8 @@ func Routes(f Fleet) (t httpd.Table) {
 			"each architecture. A file that is not a complete Outrider binary of `version` is refused with 400. The node " +
 			"makes deltas from its own binary, from the previous package, and from up to 8 uploaded earlier binaries whose " +
 			"SHA-256 are in `from`. It lists them as `deltas`, and a program as `held` until a node needs it whole. With " +
-			"`whole` or the way `only-by-stick` it makes none.",
+			"`whole` or the way `only-by-stick` it makes none. If the list of nodes has a `release_key`, `checksums` and " +
+			"`checksums_signature` must hold the texts of the release's `SHA256SUMS` and `SHA256SUMS.minisig`.",
 	})
 	t.Handle("POST /v1/updates/start", httpd.Admins, order(f.Start)).Describe(httpd.Doc{
 		Summary: "Start a rollout", Request: wire.NodesCall{}, Response: wire.Nodes{},
@@ -112,7 +113,7 @@ func Routes(f Fleet) (t httpd.Table) {
 		})
 		t.Handle("POST /v1/updates/approve", httpd.Admins, order(s.Approve)).Describe(httpd.Doc{
 			Summary: "Add a second signature", Request: wire.NodesCall{}, Response: wire.Nodes{},
-			Text: "Takes `version` and the hashes of all `programs`.",
+			Text: "Takes `version` and the hashes of all `programs`. With a pinned release key, also `checksums` and `checksums_signature`.",
 		})
 		t.Handle("POST /v1/updates/signatures", httpd.Admins, order(s.RequireSignatures)).Describe(httpd.Doc{
 			Summary: "Set how many signatures an update needs", Request: wire.NodesCall{}, Response: wire.Nodes{},

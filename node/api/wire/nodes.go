@@ -8,6 +8,8 @@ type Nodes struct {
 	Pushable []string     `json:"pushable"`         // keys of the settings that may be pushed
 
 	SecondSignature bool `json:"second_signature,omitempty"` // update packages need a second admin's signature
+
+	ReleaseKey string `json:"release_key,omitempty"` // the minisign public key that the network has pinned
 }
 
 // A ListedNode is one node of the network.
@@ -112,4 +114,7 @@ type NodesCall struct {
 	WatchS        uint32            `json:"watch_s,omitempty"`  // seconds for which a node must keep answering after the change
 	WithinS       uint32            `json:"within_s,omitempty"` // seconds within which it must have a neighbour again
 	AdminPassword string            `json:"admin_password,omitempty"`
+
+	Checksums          string `json:"checksums,omitempty"`           // the text of a release's SHA256SUMS
+	ChecksumsSignature string `json:"checksums_signature,omitempty"` // the text of its SHA256SUMS.minisig
 }
