@@ -81,7 +81,7 @@ func (is *issuer) Approve(ctx context.Context, q wire.NodesCall) error {
 			}
 		}
 		o.Package = pack.ID()
-		return nil
+		return is.env.checkRelease(q)
 	})
 }
 

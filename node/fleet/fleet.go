@@ -35,6 +35,7 @@ import (
 	"outrider/node/fleet/note"
 	"outrider/node/home"
 	"outrider/node/internal/sleep"
+	"outrider/offline/policy"
 	"outrider/offline/roster"
 	"outrider/store"
 )
@@ -72,6 +73,8 @@ type Deps struct {
 	Card   func(context.Context) wire.NodeCard                 // may be nil
 	Usage  func() []byte                                       // for reports; may be nil
 	Admin  func(ctx context.Context, password []byte) (home.Signer, error)
+
+	Policies func() policy.State // for the pinned release key; may be nil
 }
 
 const (

@@ -205,6 +205,9 @@ func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 		if o.Programs, err = is.drafted(q.Programs, q.Version); err != nil {
 			return err
 		}
+		if err := is.env.checkRelease(q); err != nil {
+			return err
+		}
 		old, o.Version = is.ledger.latest(note.Package), q.Version
 		if err := is.ledger.checkUseful(*o); err != nil {
 			return err

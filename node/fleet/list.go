@@ -50,6 +50,7 @@ func (m *Manager) List(ctx context.Context) wire.Nodes {
 	own := datedReport{m.reporter.build(ctx, current, s, findingsAge), m.env.Clock.Now()}
 	own.Node = m.env.self
 	all := m.ledger.list(own, m.env.Heard(ctx))
+	all.ReleaseKey, _ = m.env.releaseKey() // damaged policies have their own warning
 	if all.Update != nil {
 		m.env.markHeld(all.Update, m.ledger.latest(note.Package))
 	}

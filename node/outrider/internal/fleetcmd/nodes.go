@@ -149,6 +149,9 @@ the mesh and on USB drives. No node installs it until an admin runs
 				if all.SecondSignature {
 					a.Printf("updates need the signatures of two admins\n")
 				}
+				if all.ReleaseKey != "" {
+					a.Printf("releases must be signed with the key %s\n", cli.Clean(all.ReleaseKey))
+				}
 				if all.Update != nil {
 					a.Table(tell.Progress(all, time.Now()))
 				}
@@ -164,6 +167,9 @@ the mesh and on USB drives. No node installs it until an admin runs
 the mesh. Each must be a complete Outrider binary of VERSION, and match the file
 SHA256SUMS if one is beside it. Your signature lets it run on every node.
 The package replaces the previous one. This needs a full admin.
+
+If the network has pinned a release key, SHA256SUMS.minisig must be there too,
+and be signed with that key. See "outrider help releases".
 
 Nodes download only a delta if this node has the binary that they run: its own,
 one of the previous package, or one given with --from. The whole binary follows
@@ -195,7 +201,7 @@ if a node needs it.`,
 				}
 			}
 		}
-		return nil
+		return attachSignature(ctx, a, in, args[1])
 	})
 	add.Flags().StringVar(&way, "way", "any", "allowed links: any, not-over-radio or only-by-stick (USB drive)")
 	add.Flags().StringArrayVar(&earlier, "from", nil, "also make a delta from this earlier binary `file`; repeatable")

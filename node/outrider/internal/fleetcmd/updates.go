@@ -41,7 +41,7 @@ func updateApproveCmd(a *cli.App) *cobra.Command {
 release's binaries: nothing is signed if the package holds any other. This needs
 a full admin.`,
 		Example: "  outrider update approve 0.3.0 outrider-0.3.0-linux-*", Args: cobra.MinimumNArgs(2),
-	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
+	}, func(ctx context.Context, in *wire.NodesCall, args []string) error {
 		in.Version = args[0]
 		for _, file := range args[1:] {
 			f, _, err := cli.OpenPlainFile(file)
@@ -55,7 +55,7 @@ a full admin.`,
 			}
 			in.Programs = append(in.Programs, hex.EncodeToString(sum.Sum(nil)))
 		}
-		return nil
+		return attachSignature(ctx, a, in, args[1])
 	})
 }
 

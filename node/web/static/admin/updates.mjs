@@ -29,19 +29,26 @@ function offer(uploads, version) {
   return { version, programs, from: hashes.filter((hash) => !programs.includes(hash)) };
 }
 
+/** The request's field for each file of a release that is not a program. */
+const SIGNED_FILES = new Map([['SHA256SUMS', 'checksums'], ['SHA256SUMS.minisig', 'checksums_signature']]);
+
 function showUploadDialog() {
   const dialog = sheet(t('admin.update.new'));
-  dialog.show(h('p', t('admin.update.new.about')), h('p', t('admin.update.earlier')), chooser('update-files', t('admin.update.choose'), async (files) => {
+  dialog.show(h('p', t('admin.update.new.about')), h('p', t('admin.update.signed')), h('p', t('admin.update.earlier')), chooser('update-files', t('admin.update.choose'), async (files) => {
     /** @type {Program[]} */
     const list = [];
+    /** @type {Record<string, string>} */
+    const signed = {};
     for (const file of files) {
       touched();
-      list.push(await call('POST', '/updates/programs', file));
+      const key = SIGNED_FILES.get(file.name);
+      if (key) signed[key] = await file.text();
+      else list.push(await call('POST', '/updates/programs', file));
     }
     const version = line('update-version', { maxlength: 64 });
     dialog.show(form('update', t('admin.update.sign'), [h('p', t('admin.update.compare')), programList(list), field(t('admin.version'), version, t('admin.update.version'))], async () => {
       if (!version.value.trim()) throw mend(t('admin.update.version'));
-      await act('/updates', offer(list, version.value.trim()));
+      await act('/updates', { ...offer(list, version.value.trim()), ...signed });
       done(t('admin.sent'));
     }));
   }, { multiple: true }));
