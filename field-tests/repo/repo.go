@@ -3,7 +3,7 @@
 // developer's machine, that all linked code has a free licence, that tables in documents match
 // the code, and that a source archive builds offline.
 //
-// Its only non-test code is the wrapper for `go list` that the tests share.
+// Its non-test code wraps `go list` and classifies licences, for the tests and the release tools.
 package repo
 
 import (
