@@ -63,7 +63,7 @@ help:
 	@echo 'make screenshots    retake the pictures of README and handbook'
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
 	@echo 'make shake SHAKE=p  the tests of packages p with goroutines stopped at random, RUNS times: finds what fails by chance'
-	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with checksums, in bin/release'
+	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with SBOMs and checksums, in bin/release; SIGNING_KEY=f signs them'
 	@echo 'make source-bundle  an archive that builds without any network, in bin'
 	@echo 'make clean          remove bin'
 
@@ -215,7 +215,7 @@ field: go
 	-$(STAGE) field-memory $(TEST) -tags field -timeout 0 -v ./field-tests/smallboard
 	-$(STAGE) field-sticks $(TEST) -tags field -timeout 0 -v -run EveryFileSystem ./field-tests/carry
 	-$(STAGE) field-folders $(TEST) -tags field -v -run RealFilesystems ./node/folder
-	-$(STAGE) field-install $(TEST) -tags field -timeout 0 -v ./field-tests/install/...
+	-$(STAGE) field-install sh -c 'sh .ci/setup images && $(TEST) -tags field -timeout 0 -v ./field-tests/install/...'
 	-$(STAGE) field-browsers sh -c 'sh .ci/setup browsers && $(TEST) -tags field -timeout 20m -v ./field-tests/browser/engines'
 	-$(STAGE) field-calls $(TEST) -tags field -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
 	-$(STAGE) field-modems sh -c 'sh .ci/setup radios && $(TEST) -tags field -timeout 30m -parallel 5 -v -run "Direwolf|RealTime" ./node/internal/modem ./field-tests/modems/nodes'
@@ -247,13 +247,15 @@ shake: go
 	done
 
 release: go
+	@sh .ci/sign --check
 	@rm -rf bin/release && mkdir -p bin/release
 	GOOS=linux GOARCH=amd64 GOAMD64=v1 $(BUILD) -o bin/release/outrider-$(VERSION)-linux-amd64 ./node/outrider
 	GOOS=linux GOARCH=arm64 GOARM64=v8.0 $(BUILD) -o bin/release/outrider-$(VERSION)-linux-arm64 ./node/outrider
 	GOOS=linux GOARCH=arm GOARM=7 $(BUILD) -o bin/release/outrider-$(VERSION)-linux-armv7 ./node/outrider
 	$(GO) run ./field-tests/repo/notices >bin/release/outrider-$(VERSION)-notices.txt
 	@$(MAKE) --no-print-directory packages
-	@cd bin/release && sha256sum outrider* > SHA256SUMS && cat SHA256SUMS
+	$(GO) run ./field-tests/repo/sbom $(VERSION) bin/release/outrider-$(VERSION)-linux-* >bin/release/outrider-$(VERSION).cdx.json
+	@VERSION='$(VERSION)' sh .ci/sign bin/release
 
 # Debian packages of the three binaries, and of a core's server for what servers are.
 packages: export NOTICES = bin/release/outrider-$(VERSION)-notices.txt

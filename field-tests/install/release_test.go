@@ -52,8 +52,8 @@ func TestReleaseIsReproducible(t *testing.T) {
 	if sums[0] != sums[1] {
 		t.Errorf("two releases of the same sources differ:\n%s\n%s", sums[0], sums[1])
 	}
-	if n := strings.Count(sums[0], "\n"); n != 9 {
-		t.Errorf("%d files in the release, want 9:\n%s", n, sums[0])
+	if n := strings.Count(sums[0], "\n"); n != 12 {
+		t.Errorf("%d files in the release, want 12:\n%s", n, sums[0])
 	}
 	out := filepath.Join(work, "one/bin/release")
 	for suffix, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64, "armv7": elf.EM_ARM} {
