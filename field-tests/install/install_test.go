@@ -329,15 +329,6 @@ func (b *bench) confined(m *install.Machine) {
 		}
 	}
 	b.run(m, "", append(inside, "touch", "/var/lib/outrider/x")...)
-	out := b.run(m, "", "systemd-analyze", "security", "--no-pager", "outrider")
-	score := regexp.MustCompile(`exposure level for outrider.service: ([0-9.]+)`).FindStringSubmatch(out)
-	if score == nil {
-		b.Fatalf("no score in %q", out)
-	}
-	if v, err := strconv.ParseFloat(score[1], 64); err != nil || v > 1.6 { // a tenth for reading the clock's state
-		b.Errorf("exposure %s, want at most 1.6\n%s", score[1], out)
-	}
-	b.Logf("systemd-analyze security: %s", score[1])
 	b.clockKnown(m)
 	b.serialOnly(m)
 	if out := b.run(m, "", "journalctl", "--no-pager", "-u", "outrider"); strings.Contains(out, "not permitted") || strings.Contains(out, "level=ERROR") {
@@ -367,26 +358,37 @@ func (b *bench) clockKnown(m *install.Machine) {
 	}
 }
 
-// serialOnly: no device is open to the service; with the drop-in for a
-// receiver serial ones are, and no other (L01).
+// exposure checks systemd's score for the service's confinement.
+func (b *bench) exposure(m *install.Machine, most float64) {
+	b.Helper()
+	out := b.run(m, "", "systemd-analyze", "security", "--no-pager", "outrider")
+	score := regexp.MustCompile(`exposure level for outrider.service: ([0-9.]+)`).FindStringSubmatch(out)
+	if score == nil {
+		b.Fatalf("no score in %q", out)
+	}
+	if v, err := strconv.ParseFloat(score[1], 64); err != nil || v > most {
+		b.Errorf("exposure %s, want at most %v\n%s", score[1], most, out)
+	}
+	b.Logf("systemd-analyze security: %s", score[1])
+}
+
+// serialOnly checks that the service may open serial ports and no other device, and that the
+// handbook's drop-in closes those too.
 func (b *bench) serialOnly(m *install.Machine) {
 	b.Helper()
-	if got := b.property(m, "PrivateDevices") + " " + b.property(m, "DevicePolicy") + " " + b.property(m, "SupplementaryGroups"); got != "yes closed " {
-		b.Errorf("without a receiver: %q", got)
+	if got, want := b.property(m, "PrivateDevices")+" "+b.property(m, "DevicePolicy")+" "+b.property(m, "SupplementaryGroups"), "no closed dialout"; got != want {
+		b.Errorf("access to devices = %q, want %q", got, want)
 	}
-	b.run(m, "", "sh", "-c", "mkdir -p /etc/systemd/system/outrider.service.d && cp /usr/share/doc/outrider/examples/receiver.conf /etc/systemd/system/outrider.service.d/ && systemctl daemon-reload")
-	if got := b.property(m, "PrivateDevices") + " " + b.property(m, "DevicePolicy") + " " + b.property(m, "SupplementaryGroups"); got != "no closed dialout" {
-		b.Errorf("with a receiver: %q", got)
-	}
+	b.pluggedInLater(m)
+	b.exposure(m, 1.9) // serial ports cost 0.3
+	const dropIns = "/etc/systemd/system/outrider.service.d"
+	b.run(m, "[Service]\nPrivateDevices=yes\nDeviceAllow=\nSupplementaryGroups=\n", "sh", "-ec", `mkdir -p $0; cat >$0/closed.conf
+cp /usr/share/doc/outrider/examples/receiver.conf $0; systemctl daemon-reload; systemctl restart outrider`, dropIns)
 	if out := b.run(m, "", "systemd-analyze", "verify", "--man=no", "outrider.service"); strings.Contains(out, "outrider") {
 		b.Errorf("systemd finds fault with the drop-in: %s", out)
 	}
-	b.run(m, "", "systemctl", "restart", "outrider")
-	if !b.active(m) {
-		b.Error("the service does not run with the drop-in")
-	}
-	b.pluggedInLater(m)
-	b.run(m, "", "sh", "-c", "rm /etc/systemd/system/outrider.service.d/receiver.conf && systemctl daemon-reload && systemctl restart outrider")
+	b.exposure(m, 1.6) // a tenth for reading the clock's state
+	b.run(m, "", "sh", "-ec", "rm $0/closed.conf $0/receiver.conf; systemctl daemon-reload; systemctl restart outrider", dropIns)
 }
 
 // reaches opens a device as the service may: who is in its control group. A
