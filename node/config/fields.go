@@ -124,8 +124,7 @@ var Fields = []Field{
 
 	{"position.source", "gpsd://address[:port], a path, or empty",
 		"The node's receiver: gpsd (port 2947), or a serial device that speaks NMEA 0183\n" +
-			"such as /dev/ttyACM0, for which the packaged service needs receiver.conf of\n" +
-			"/usr/share/doc/outrider/examples. Its position is sent only when a user shares it."},
+			"such as /dev/ttyACM0. Its position is sent only when a user shares it."},
 
 	{"core.servers", "list of name-or-address:port, at most 8",
 		"The core's servers, which relay messages to remote sites while a backhaul is\n" +

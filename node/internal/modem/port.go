@@ -74,15 +74,15 @@ func (c Config) open(ctx context.Context) (io.ReadWriteCloser, error) {
 
 // diagnoseOpen explains why a device could not be opened.
 func diagnoseOpen(device string, err error) *Problem {
-	const dropIn = "Under systemd, the service needs the drop-in receiver.conf to use serial ports: see `outrider help lora`."
+	const allowedPorts = "For the ports that the packaged service may open, see `outrider help lora`."
 	var network *net.OpError
 	switch {
 	case errors.As(err, &network):
 		return &Problem{"unreachable", fmt.Sprintf("cannot connect to %s: %v", device, network.Err), "Check the address, and that the radio or its modem program is running."}
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENXIO), errors.Is(err, unix.ENODEV):
-		return &Problem{"missing", device + " is not plugged in", "Connect the radio with a data cable, and look for it in /dev/serial/by-id. " + dropIn}
+		return &Problem{"missing", device + " is not plugged in", "Connect the radio with a data cable, and look for it in /dev/serial/by-id. " + allowedPorts}
 	case errors.Is(err, fs.ErrPermission):
-		return &Problem{"permission", "the node may not open " + device, "Add the node's user to the group dialout. " + dropIn}
+		return &Problem{"permission", "the node may not open " + device, "Add the node's user to the group dialout. " + allowedPorts}
 	case errors.Is(err, keep.ErrLocked), errors.Is(err, unix.EBUSY):
 		return &Problem{"in-use", "another program is using " + device, "Stop that program. ModemManager, gpsd and serial consoles are the usual ones."}
 	case errors.Is(err, unix.ENOTTY):
