@@ -22,6 +22,7 @@ suggests:
   - network-manager
   - ffmpeg
   - ntfs-3g
+  - mtools
   - desktop-file-utils
   - x-terminal-emulator
 
@@ -53,6 +54,9 @@ contents:
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider-http.service
     dst: /usr/lib/systemd/system/outrider-http.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/90-outrider.preset
+    dst: /usr/lib/systemd/system-preset/90-outrider.preset
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/setup-hook
     dst: /usr/lib/outrider/setup-hook
