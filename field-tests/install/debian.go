@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -39,7 +40,7 @@ func Root(ctx context.Context) (string, error) {
 	return root.dir, root.err
 }
 
-func makeRoot(ctx context.Context, packages []string) (string, error) {
+func makeRoot(ctx context.Context, packages []string, options ...string) (string, error) {
 	if os.Geteuid() != 0 {
 		return "", errors.New("install: a Debian machine boots for root only: run the test as root")
 	}
@@ -51,7 +52,7 @@ func makeRoot(ctx context.Context, packages []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "outrider", "debian", fmt.Sprintf("%s-%.4x", suite, sha256.Sum256([]byte(strings.Join(packages, " "))))) // each package list has its own root
+	dir := filepath.Join(cache, "outrider", "debian", fmt.Sprintf("%s-%.4x", suite, sha256.Sum256([]byte(strings.Join(slices.Concat(packages, options), " "))))) // each package list has its own root
 	if _, err := os.Stat(filepath.Join(dir, "usr/lib/systemd/systemd")); err == nil {
 		return dir, nil
 	}
@@ -64,6 +65,7 @@ func makeRoot(ctx context.Context, packages []string) (string, error) {
 	}
 	defer os.RemoveAll(work)
 	cmd := exec.CommandContext(ctx, "mmdebstrap", "--quiet", "--mode=root", "--variant=minbase", "--include="+strings.Join(packages, ","), suite, work)
+	cmd.Args = slices.Insert(cmd.Args, 1, options...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("install: make a Debian root: %w (does apt-get update work here?): %s", err, bytes.TrimSpace(out))
 	}

@@ -4,12 +4,12 @@ package install
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -21,7 +21,7 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A PC is a QEMU virtual machine with Debian's own kernel, udev and USB ports, and no network.
+// A PC is a QEMU virtual machine with Debian's own kernel, udev and USB ports, and no uplink.
 // It is for tests that need devices, which a Machine (a container) lacks.
 type PC struct {
 	dir         string
@@ -32,7 +32,23 @@ type PC struct {
 	answers     *json.Decoder
 }
 
-var pcPackages = []string{"systemd", "systemd-sysv", "udev", "linux-image-amd64", "fdisk", "dosfstools", "exfatprogs", "ntfs-3g"}
+var pcPackages = []string{"systemd", "systemd-sysv", "udev", "linux-image-amd64", "fdisk", "dosfstools", "exfatprogs", "ntfs-3g",
+	"iproute2", "iw", "busybox", "curl"}
+
+// pcRoot returns the cached root file system of a PC. It is kept small, because QEMU may have
+// to emulate the processor. The hotspot's packages lie in /srv/packages, not installed.
+func pcRoot(ctx context.Context) (string, error) {
+	options := []string{
+		`--essential-hook=cd "$1/etc" && mkdir -p initramfs-tools/conf.d && printf 'MODULES=list\nBUSYBOX=n\nCOMPRESS=gzip\nRESUME=none\n' >initramfs-tools/conf.d/small`,
+		`--essential-hook=cd "$1/usr/share" && mkdir -p initramfs-tools/modules.d && printf 'virtio_pci\nvirtio_blk\next4\n' >initramfs-tools/modules.d/disk`,
+		`--customize-hook=mkdir -p "$1/srv/packages/partial" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only ` +
+			`-o Dir::Cache::Archives="$1/srv/packages" network-manager wpasupplicant dnsmasq-base`,
+	}
+	for _, unused := range []string{"sound", "drivers/gpu", "drivers/media", "drivers/infiniband", "drivers/net/ethernet"} {
+		options = append(options, "--dpkgopt=path-exclude=*/modules/*/kernel/"+unused+"/*")
+	}
+	return makeRoot(ctx, pcPackages, options...)
+}
 
 // PreparePC makes the root file system of a PC, as Prepare does that of a Machine.
 func PreparePC(ctx context.Context) error {
@@ -42,15 +58,14 @@ func PreparePC(ctx context.Context) error {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		return errors.New("install: there is nothing to emulate a PC with: apt-get install qemu-system-x86")
 	}
-	_, err := makeRoot(ctx, pcPackages)
+	_, err := pcRoot(ctx)
 	return err
 }
 
-// pcDisk is the script that builds the disk image, with the package in /srv and a root shell on
-// a virtio port.
-const pcDisk = `cp -al "$LOWER" "$ROOT"
+// pcTree is the script that copies the root file system to ROOT, and adds a root shell on a
+// virtio port.
+const pcTree = `cp -al "$LOWER" "$ROOT"
 trap 'rm -rf "$ROOT"' EXIT
-cp "$DEB" "$ROOT/srv/outrider.deb"
 cat >"$ROOT/etc/systemd/system/shell.service" <<'END'
 [Unit]
 Requires=dev-virtio\x2dports-shell.device
@@ -58,28 +73,43 @@ After=dev-virtio\x2dports-shell.device
 [Service]
 ExecStart=sh -c 'exec 3<>/dev/virtio-ports/shell; echo >&3; exec sh <&3 >&3 2>&3 3>&-'
 Environment=HOME=/root
-END
+END`
+
+const pcDisk = pcTree + `
+cp "$DEB" "$ROOT/srv/outrider.deb"
 mkfs.ext4 -q -d "$ROOT" disk 3G`
 
 // BootPC boots a PC whose disk image is in dir and contains deb as /srv/outrider.deb.
-func BootPC(ctx context.Context, dir, deb string) (_ *PC, err error) {
-	lower, err := makeRoot(ctx, pcPackages)
-	if err != nil {
+func BootPC(ctx context.Context, dir, deb string) (*PC, error) {
+	if err := makeDisk(ctx, dir, pcDisk, "DEB="+deb); err != nil {
 		return nil, err
 	}
-	disk := exec.CommandContext(ctx, "sh", "-ec", pcDisk)
-	disk.Dir = dir
-	disk.Env = append(os.Environ(), "LOWER="+lower, fmt.Sprintf("ROOT=%s.%d", lower, os.Getpid()), "DEB="+deb)
-	if out, err := disk.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("install: make a disk: %w: %s", err, bytes.TrimSpace(out))
+	return bootDisk(ctx, dir, "/dev/vda", nil)
+}
+
+// BootCard boots the file "disk" in dir, an image made from [Stock]. QEMU loads the kernel
+// itself. The PC's Ethernet port leads to cable, one end of a socket pair, and nowhere else.
+func BootCard(ctx context.Context, dir string, cable *os.File) (*PC, error) {
+	return bootDisk(ctx, dir, "/dev/vda2", cable)
+}
+
+func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File) (_ *PC, err error) {
+	lower, err := pcRoot(ctx)
+	if err != nil {
+		return nil, err
 	}
 	p := &PC{dir: dir}
 	p.qemu = exec.CommandContext(ctx, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35", "-m", "1024",
 		"-kernel", filepath.Join(lower, "vmlinuz"), "-initrd", filepath.Join(lower, "initrd.img"),
-		"-append", "root=/dev/vda rw console=ttyS0 quiet mitigations=off systemd.wants=shell.service systemd.default_timeout_start_sec=600",
+		"-append", "root="+rootDevice+" rw cryptomgr.notests console=ttyS0 quiet mitigations=off systemd.wants=shell.service systemd.default_timeout_start_sec=600",
 		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
 		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
 		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")
+	if cable != nil {
+		mac := fmt.Sprintf("52:54:00:%02x:%02x:%02x", rand.N(256), rand.N(256), rand.N(256))
+		p.qemu.ExtraFiles = []*os.File{cable}
+		p.qemu.Args = append(p.qemu.Args, "-netdev", "socket,id=cable,fd=3", "-device", "virtio-net,netdev=cable,romfile=,mac="+mac)
+	}
 	p.qemu.Dir = dir
 	p.qemu.Stderr = os.Stderr
 	p.qemu.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -146,6 +176,14 @@ func (p *PC) Plug(image string) error {
 		return err
 	}
 	return p.qmp("device_add", map[string]any{"driver": "usb-storage", "id": "stick", "drive": "flash", "removable": true})
+}
+
+// PlugSerial attaches a USB serial adapter, which discards what is written to it.
+func (p *PC) PlugSerial() error {
+	if err := p.qmp("chardev-add", map[string]any{"id": "radio", "backend": map[string]any{"type": "null", "data": struct{}{}}}); err != nil {
+		return err
+	}
+	return p.qmp("device_add", map[string]any{"driver": "usb-serial", "chardev": "radio", "always-plugged": true})
 }
 
 // Pull detaches the USB drive, even while it is in use.

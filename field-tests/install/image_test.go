@@ -1,0 +1,85 @@
+//go:build field
+
+package install_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"outrider/field-tests/install"
+)
+
+// makeImage is the command under test. It takes the stock image and the output.
+const makeImage = "release/outrider-1.0.0 setup image --packages release --packages packages --country de "
+
+func shell(t *testing.T, dir, script string) string {
+	t.Helper()
+	return strings.TrimSpace(output(t, dir, nil, "sh", "-ec", script))
+}
+
+func TestImage(t *testing.T) {
+	dir := t.TempDir()
+	if err := install.Stock(t.Context(), dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := install.Package(t.Context(), filepath.Join(dir, "release"), "1.0.0"); err != nil {
+		t.Fatal(err)
+	}
+	before := shell(t, dir, "cksum stock.img")
+	t.Log(shell(t, dir, makeImage+"--grow 1024 stock.img node.img"))
+	if got := shell(t, dir, "cksum stock.img"); got != before {
+		t.Errorf("checksum of the stock image = %s, want %s", got, before)
+	}
+	t.Run("refusals", func(t *testing.T) { imageRefusals(t, dir) })
+	if t.Run("contents", func(t *testing.T) { imageContents(t, dir) }) {
+		t.Run("boot", func(t *testing.T) { twoCards(t, dir) })
+	}
+}
+
+func imageContents(t *testing.T, dir string) {
+	const root = " 'node.img?offset=34603008' "
+	shell(t, dir, "e2fsck -fn"+root)
+	read := func(request string) string { return "debugfs -R '" + request + "'" + root + "2>&1" }
+	for script, want := range map[string]string{
+		"mdir -b -i node.img@@1M":                              "::/outrider-hotspot.txt",
+		"mtype -i node.img@@1M ::config.txt":                   "arm_64bit=1",
+		read("cat /etc/machine-id"):                            "uninitialized",
+		read("cat /etc/modprobe.d/outrider-wifi.conf"):         "regdom=DE",
+		read("stat /usr/sbin/dnsmasq"):                         "regular",
+		read("stat /var/lib/outrider/setup"):                   "not found",
+		read("stat /var/lib/dbus/machine-id"):                  "not found",
+		read("stat /var/lib/systemd/random-seed"):              "not found",
+		read("stat /usr/sbin/policy-rc.d"):                     "not found",
+		read("ls /etc/systemd/system/multi-user.target.wants"): "outrider-setup.service",
+	} {
+		if got := shell(t, dir, script); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", script, got, want)
+		}
+	}
+}
+
+func imageRefusals(t *testing.T, dir string) {
+	for script, want := range map[string]string{
+		"head -c 1M /dev/zero >blank; " + makeImage + "blank":        "no partition table",
+		"head -c 1M stock.img | xz >cut.xz; " + makeImage + "cut.xz": "truncated",
+		"release/outrider-1.0.0 setup image --packages release stock.img":  "network-manager",
+		"release/outrider-1.0.0 setup image --packages packages stock.img": "outrider_VERSION_amd64.deb",
+		makeImage + "stock.img": "--grow",
+		"cp node.img used; debugfs -w -R 'mkdir /var/lib/outrider/setup' 'used?offset=34603008'; " + makeImage + "used": "already run",
+	} {
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script+" refused.img")
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		t.Logf("%s", out)
+		if err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: got %v and the output above, want a failure with %q", script, err, want)
+		}
+		partial, _ := filepath.Glob(filepath.Join(dir, "*.partial"))
+		if os.Remove(filepath.Join(dir, "refused.img")) == nil || len(partial) > 0 {
+			t.Errorf("%s: got an output file, want none", script)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+//go:build field
+
+package install
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+)
+
+// stockDisk lays a PC's root file system out like Raspberry Pi OS: a FAT boot partition, a
+// nearly full root partition, a pending first boot, and Wi-Fi switched off. The kernel
+// simulates two Wi-Fi adapters.
+const stockDisk = pcTree + `
+mv "$ROOT/srv/packages" packages
+mkdir -p "$ROOT/boot/firmware" "$ROOT/var/lib/NetworkManager"
+put() { rm -f "$ROOT/$1"; printf "$2" >"$ROOT/$1"; } # the old file is a link into the cache
+put etc/fstab 'LABEL=root / ext4 defaults 0 0\nLABEL=BOOT /boot/firmware vfat x-systemd.device-timeout=600 0 0\n'
+put etc/machine-id 'uninitialized\n'
+put etc/modules 'mac80211_hwsim\n'
+mkdir "$ROOT/etc/systemd/system/systemd-modules-load.service.d"
+put etc/systemd/system/systemd-modules-load.service.d/emulated.conf '[Service]\nTimeoutSec=600\n'
+put var/lib/NetworkManager/NetworkManager.state '[main]\nWirelessEnabled=false\n'
+put var/lib/systemd/random-seed 'the same on every card'
+size=$(($(du -sm "$ROOT" | cut -f1) + 70))
+truncate -s $((33 + size))M stock.img
+printf '1M,32M,c\n33M,,L\n' | sfdisk -q stock.img
+mformat -i stock.img@@1M -T 65536 -v BOOT ::
+echo arm_64bit=1 | mcopy -i stock.img@@1M - ::config.txt
+mkfs.ext4 -qF -b 4096 -L root -E offset=$((33 << 20)),nodiscard -d "$ROOT" stock.img ${size}M`
+
+// Stock writes stock.img to dir, a Debian disk image without Outrider. The folder "packages"
+// beside it gets the packages that the image lacks for a hotspot.
+func Stock(ctx context.Context, dir string) error { return makeDisk(ctx, dir, stockDisk) }
+
+// makeDisk runs a script that begins with pcTree, in dir.
+func makeDisk(ctx context.Context, dir, script string, env ...string) error {
+	lower, err := pcRoot(ctx)
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
+	cmd.Dir = dir
+	cmd.Env = append(append(os.Environ(), env...), "LOWER="+lower, fmt.Sprintf("ROOT=%s.%d", lower, os.Getpid()))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("install: make a disk: %w: %s", err, bytes.TrimSpace(out))
+	}
+	return nil
+}
