@@ -61,6 +61,8 @@ systemctl mask systemd-firstboot.service
 touch "$boot/outrider-hotspot.txt"
 if [ -n "$COUNTRY" ]; then
 	echo "options cfg80211 ieee80211_regdom=$COUNTRY" | write /etc/modprobe.d/outrider-wifi.conf
+	[ -e /lib/firmware/regulatory.db ] ||
+		echo "@warning the kernel ignores --country without the package wireless-regdb: add --install wireless-regdb"
 else
 	echo "@warning no Wi-Fi country was given, and some adapters start no hotspot without one: add --country"
 fi
