@@ -63,8 +63,8 @@ func imageContents(t *testing.T, dir string) {
 
 func imageRefusals(t *testing.T, dir string) {
 	for script, want := range map[string]string{
-		"head -c 1M /dev/zero >blank; " + makeImage + "blank":        "no partition table",
-		"head -c 1M stock.img | xz >cut.xz; " + makeImage + "cut.xz": "truncated",
+		"head -c 1M /dev/zero >blank; " + makeImage + "blank":              "no partition table",
+		"head -c 1M stock.img | xz >cut.xz; " + makeImage + "cut.xz":       "truncated",
 		"release/outrider-1.0.0 setup image --packages release stock.img":  "network-manager",
 		"release/outrider-1.0.0 setup image --packages packages stock.img": "outrider_VERSION_amd64.deb",
 		makeImage + "stock.img": "--grow",
