@@ -23,10 +23,6 @@ import { ALL_GROUPS, DEFAULT_GROUP, compare, offers } from './policylayout.mjs';
 
 const OPERATORS = 'node-operators'; // the group that is suggested for the option may-operate
 const GROUP_NAME = /^[a-z0-9][a-z0-9-]*$/;
-const MAX_LOGO = 8192; // policy.MaxLogo
-const PNG = /^iVBORw0KGgo.*/; // in base64
-const COLOURS = ['grey', 'green', 'purple', 'blue', 'red', 'orange', 'yellow']; // policy.Colours
-const NETWORK_WIDE = ['hardened', 'release-key', 'sso-provider', 'login-text', 'login-logo'];
 
 const title = (/** @type {string} */ group) => (group === DEFAULT_GROUP ? t('admin.group.default') : named(group));
 const setting = (/** @type {[string, string]} */ [name, value]) => `${switchName(name)}: ${valueText(value)}`;
