@@ -394,6 +394,13 @@ func (s *Story) inbound(ctx context.Context) error {
 	})
 }
 
+// Total returns the counts of all messages so far.
+func (s *Story) Total() Tally {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total()
+}
+
 // total adds up what was counted; the caller holds mu.
 func (s *Story) total() Tally {
 	return Tally{s.own.Sent + s.more.Sent, s.own.Delivered + s.more.Delivered, s.own.Equal + s.more.Equal}

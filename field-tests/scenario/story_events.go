@@ -125,7 +125,11 @@ func (s *Story) printUserEvent(b *Box, user string, e Event, shown map[string]ui
 	switch e.Name {
 	case "message", "state":
 		if m.From.Name == user {
-			s.Say(b.Name, "%s to %s: %s", what, m.To.Name, m.State)
+			state := m.ID + what + m.State // several events may report it
+			shown[state]++
+			if shown[state] == 1 {
+				s.Say(b.Name, "%s to %s: %s", what, m.To.Name, m.State)
+			}
 		} else if e.Name == "message" {
 			s.Say(b.Name, "%s from %s, over %d links", what, m.From.Name, *m.Hops)
 		}
