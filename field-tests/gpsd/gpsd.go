@@ -30,6 +30,8 @@ type Server struct {
 	fix    bool
 	lat    float64
 	lon    float64
+	course float64 // degrees from true north
+	speed  float64 // m/s
 	conns  map[net.Conn]bool
 	closed bool
 	wg     sync.WaitGroup
@@ -42,7 +44,7 @@ func Listen() (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gpsd: %w", err)
 	}
-	s := &Server{l: l, conns: map[net.Conn]bool{}}
+	s := &Server{l: l, course: 41.2, speed: 1.4, conns: map[net.Conn]bool{}}
 	s.wg.Go(s.accept)
 	return s, nil
 }
@@ -57,6 +59,14 @@ func (s *Server) Move(lat, lon float64) {
 	s.fix = true
 	s.lat = lat
 	s.lon = lon
+}
+
+// SetMotion sets the reported course, in degrees from true north, and speed, in m/s.
+func (s *Server) SetMotion(course, speed float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.course = course
+	s.speed = speed
 }
 
 // Close ends the server and its connections.
@@ -148,5 +158,5 @@ func (s *Server) reports(now time.Time) string {
 		return sky + `{"class":"TPV","device":"/dev/ttyACM0","mode":1}` + "\n"
 	}
 	return sky + fmt.Sprintf(`{"class":"TPV","device":"/dev/ttyACM0","mode":3,"time":%q,"ept":0.005,"lat":%.9f,"lon":%.9f,"altHAE":215.4,"altMSL":171.2,`+
-		`"epx":3.1,"epy":3.4,"epv":8.2,"track":41.2,"speed":1.40,"climb":0.0,"eps":6.9,"eph":4.6}`+"\n", now.UTC().Format("2006-01-02T15:04:05.000Z"), s.lat, s.lon)
+		`"epx":3.1,"epy":3.4,"epv":8.2,"track":%.1f,"speed":%.2f,"climb":0.0,"eps":6.9,"eph":4.6}`+"\n", now.UTC().Format("2006-01-02T15:04:05.000Z"), s.lat, s.lon, s.course, s.speed)
 }
