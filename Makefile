@@ -52,7 +52,7 @@ bin/nats-server: go.mod
 help:
 	@echo 'make                build bin/outrider'
 	@echo 'make install        install the program below PREFIX (/usr/local); make uninstall removes it'
-	@echo 'make run            build, then show three nodes at work and a squad on one radio channel; stays up until Ctrl-C'
+	@echo 'make run            build, then show a unit at work in the browser until Ctrl-C; DEMO=-v prints every event'
 	@echo 'make test           the quick tests of all packages; after a change, only those that it affects'
 	@echo 'make gate           what CI runs (.ci/run): make test, linters, released names, and a few stories with whole nodes'
 	@echo 'make test-all       all stages, about 80 minutes (also: make field-short); field-tests/README.md lists them, each a target of its own'
@@ -71,9 +71,11 @@ help:
 go:
 	@GO='$(GO)' sh .ci/go-check
 
-run: build bin/nats-server
-	@$(GO) build -o bin/demo ./field-tests/demo
-	@exec bin/demo -bin bin/outrider
+run: go
+	@echo 'Building Outrider. The first build takes a few minutes.'
+	@$(MAKE) -s build bin/nats-server
+	@$(GO) build -buildvcs=false -ldflags "-s -w" -o bin/demo ./field-tests/demo
+	@exec bin/demo -bin bin/outrider $(DEMO)
 
 setup: go
 	$(STAGE) set-up sh .ci/setup $(SCOPE)

@@ -33,7 +33,8 @@ const (
 func takDevices() step {
 	t := &takStep{ports: map[string][2]string{}}
 	return step{
-		title:   "ATAK: two TAK clients, a position, a chat and a data package",
+		title:   "ATAK",
+		result:  "Two TAK clients exchanged positions, chat and a data package.",
 		prepare: t.prepare,
 		play:    t.play,
 	}

@@ -29,7 +29,12 @@ const callFrames = 60
 // Alpha. Two Go clients replace their browsers, so that the demo needs none. They agree on keys
 // and encrypt frames as the web app does.
 func sealedCall() step {
-	return step{title: "A call: rings, is accepted, sealed between its two ends", prepare: prepareCall, play: playCall}
+	return step{
+		title:   "Call",
+		result:  "Alice called Dave. Their audio was encrypted from end to end.",
+		prepare: prepareCall,
+		play:    playCall,
+	}
 }
 
 func prepareCall(ctx context.Context, s *scenario.Story) error {

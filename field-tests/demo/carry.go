@@ -16,7 +16,11 @@ const stickText = "No radio here. This came in somebody's pocket."
 // stick is the demo step for delivery by USB drive while no link is up. A directory that stands
 // in for the drive carries a message from Alpha to Charlie, and the receipt back.
 func stick() step {
-	return step{title: "a stick: a message goes by a folder, where no link comes", play: playStick}
+	return step{
+		title:  "USB drive",
+		result: "With all links cut, a drive carried a text and its receipt.",
+		play:   playStick,
+	}
 }
 
 func playStick(ctx context.Context, s *scenario.Story) error {

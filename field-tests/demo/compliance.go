@@ -18,7 +18,11 @@ import (
 // who receives a copy of all messages. Alice sends three messages to Carol, Bob's copies are
 // written to a directory, and archiving is then switched off.
 func compliance() step {
-	return step{title: "compliance: an archive that everybody sees gets a text, a file and a position", play: playCompliance}
+	return step{
+		title:  "Archive",
+		result: "An archive, visible to the users, recorded three messages.",
+		play:   playCompliance,
+	}
 }
 
 const archivedText = "For the record: fuel at grid 4512"

@@ -17,7 +17,12 @@ import (
 // link, with no network connection. A newer version then arrives over the mesh and supersedes
 // it.
 func rules() step {
-	return step{title: "a signed config: by link with no network, then superseded by the mesh", play: playRules}
+	return step{
+		title: "Policy",
+		result: "A signed policy blocked files on a node that was offline.\n" +
+			"A newer one came over the mesh and allowed them again.",
+		play: playRules,
+	}
 }
 
 func playRules(ctx context.Context, s *scenario.Story) error {

@@ -24,7 +24,12 @@ const (
 // to the core. The core stores Alpha's messages until Charlie fetches them.
 func throughCore() step {
 	c := &coreStep{}
-	return step{title: "a backhaul appears: a message and a file cross by the core's three servers", prepare: c.prepare, play: c.play}
+	return step{
+		title:   "Core",
+		result:  "Two sites exchanged texts and a file through optional servers.",
+		prepare: c.prepare,
+		play:    c.play,
+	}
 }
 
 // A coreStep holds the two nodes' links to the core, which are cut except during this step.

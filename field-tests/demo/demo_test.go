@@ -67,24 +67,58 @@ func BenchmarkDemonstration(b *testing.B) {
 // TestDemonstration: every step is played, all that was sent is delivered, the
 // contents equal, and Bravo killed on the way.
 func TestDemonstration(t *testing.T) {
-	out, err := demo(t, "-limit", "10m", "-squad", "1s")
-	t.Log(out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, st := range steps {
-		if strings.Count(out, st.title) != 2 { // as a heading and in the summary
-			t.Errorf("the step %q is not told", st.title)
-		}
-	}
+	dir := t.TempDir()
+	out, err := demo(t, "-dir", dir, "-limit", "10m", "-squad", "1s")
+	log, logErr := os.ReadFile(filepath.Join(dir, eventsFile))
+	events := string(log)
+	t.Log(events, out)
+	must(t, errors.Join(err, logErr))
+	checkStory(t, out)
 	sum := summary.FindStringSubmatch(out)
 	if sum == nil || len(sum[1]) < 2 || sum[1] != sum[2] || sum[1] != sum[3] {
 		t.Errorf("the summary: %q", sum)
 	}
 	for _, want := range []string{"killed (SIGKILL)", "alpha   -> charlie         0 bytes", "FLASH text to the room: 7 of 7 have it", "measures the channel"} {
-		if !strings.Contains(out, want) {
-			t.Errorf("the demonstration does not say %q", want)
+		if !strings.Contains(events, want) {
+			t.Errorf("the events above lack %q", want)
 		}
+	}
+}
+
+// checkStory checks that the output is short, begins with the logins and tells every step.
+func checkStory(t *testing.T, out string) {
+	t.Helper()
+	if got := strings.Count(out, "\n"); got > 32 {
+		t.Errorf("got %d lines, want at most 32", got)
+	}
+	seen := map[string]bool{}
+	for line := range strings.SplitSeq(out, "\n") {
+		if len(line) > 80 {
+			t.Errorf("got %d columns, want at most 80: %q", len(line), line)
+		}
+		if line != "" && seen[line] {
+			t.Errorf("got %q twice, want it once", line)
+		}
+		seen[line] = true
+	}
+	inOrder := []string{"Open http://127.0.0.1:", scenario.UserPassword, "as alice", "as bob", "as carol"}
+	for _, st := range steps {
+		inOrder = append(inOrder, st.title)
+		inOrder = append(inOrder, strings.Split(st.result, "\n")...)
+	}
+	for _, want := range append(inOrder, "Everything that the demo sent was delivered.") {
+		_, rest, found := strings.Cut(out, want)
+		if !found {
+			t.Fatalf("the rest of the output is %q, want %q in it", out, want)
+		}
+		out = rest
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -94,11 +128,14 @@ func TestDemonstrationWithoutBravo(t *testing.T) {
 	out, err := demo(t, "-without-bravo", "-limit", "15s")
 	t.Log(out)
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() == 0 {
-		t.Errorf("it ended with %v", err)
+	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
+		t.Errorf("it ended with %v, want exit code 1", err)
 	}
 	if !strings.Contains(out, "delivered 0,") {
 		t.Error("it does not say that nothing was delivered")
+	}
+	if !strings.Contains(out, "The tour failed after these events") || strings.Contains(out, "Bravo carried") {
+		t.Error("got the output above, want the last events and no result of the step")
 	}
 }
 

@@ -13,7 +13,11 @@ import (
 // group is the demo step for group chat. Three users form a group across the partitioned mesh.
 // Carol is then removed while she is unreachable, and must not get later messages.
 func group() step {
-	return step{title: "a group: one text for all, and a member removed while cut off", play: playGroup}
+	return step{
+		title:  "Group",
+		result: "Carol was removed while offline, and could read no later text.",
+		play:   playGroup,
+	}
 }
 
 const (

@@ -32,11 +32,20 @@ type liveStep struct {
 }
 
 func (l *liveStep) begins() step {
-	return step{title: "location: a live share for a set time, from Alpha's receiver", prepare: l.prepare, play: l.begin}
+	return step{
+		title:   "Live GPS",
+		result:  "Alice shared her position for 15 seconds, and Carol saw it.",
+		prepare: l.prepare,
+		play:    l.begin,
+	}
 }
 
 func (l *liveStep) ends() step {
-	return step{title: "location: the share has moved, and ends by itself", play: l.end}
+	return step{
+		title:  "Time limit",
+		result: "Carol saw Alice move, and the position share ended by itself.",
+		play:   l.end,
+	}
 }
 
 func (l *liveStep) prepare(_ context.Context, s *scenario.Story) (err error) {

@@ -11,7 +11,9 @@ import (
 // once.
 func messages() step {
 	return step{
-		title: "messages, a file and a position across a broken mesh",
-		play:  func(ctx context.Context, s *scenario.Story) error { return s.Play(ctx) },
+		title: "Relay",
+		result: "Alpha and Charlie never met. Bravo carried a text, a 5 MB file,\n" +
+			"a position and a reply, and lost nothing when it was killed.",
+		play: func(ctx context.Context, s *scenario.Story) error { return s.Play(ctx) },
 	}
 }

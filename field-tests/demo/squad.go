@@ -15,7 +15,12 @@ var squadWork = flag.Duration("squad", 10*time.Second, "how long the squad write
 
 // squad: eight more nodes, in this process, share one emulated half-duplex channel.
 func squad() step {
-	return step{title: "a squad: eight nodes share one radio channel of 64 kb/s that loses 10 % of frames", play: playSquad}
+	return step{
+		title: "Radio",
+		result: "Eight nodes shared an emulated 64 kb/s channel with 10 % loss.\n" +
+			"Every text reached everybody.",
+		play: playSquad,
+	}
 }
 
 func playSquad(ctx context.Context, s *scenario.Story) error {
