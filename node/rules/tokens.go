@@ -24,16 +24,14 @@ var tokenOptions = []string{
 // also those whom a limited admin has added, so each member counts and not only the new ones.
 func (d Service) checkToken(ctx context.Context, from []policy.Version, c policy.Config) error {
 	state, base := d.Rules.State(), policy.Base(from)
-	someLack := func(right func(identity.UserID) bool) bool {
-		return slices.ContainsFunc(c.Members, func(user identity.UserID) bool { return !right(user) })
+	newOperator := func(user identity.UserID) bool {
+		return !slices.Contains(base.Members, user) || !state.MayOperate(user)
 	}
 	switch {
-	case warden.ByToken(ctx) && c.Switches.MayOperate && (!base.Switches.MayOperate || len(except(c.Members, base.Members)) > 0 || someLack(state.MayOperate)):
+	case warden.ByToken(ctx) && c.Switches.MayOperate && (!base.Switches.MayOperate || slices.ContainsFunc(c.Members, newOperator)):
 		return &chat.Plain{Text: "no token may let users operate their node; use the password", Is: chat.ErrRole}
 	case !credentials.LimitedToken(ctx):
 		return nil
-	case c.Switches.MayErase && someLack(state.MayErase):
-		return credentials.NotByToken("let users erase their node")
 	}
 	return checkTokenChange(state, base, c)
 }
