@@ -103,6 +103,9 @@ func (h handset) finishChecklist(phrase string) {
 	h.Tap(`[data-nav="more"]`, "")
 	h.Shows("#more-admin", "")
 	h.Judge("more")
+	h.Tap(`a[href="#/node"]`, "") // the founder operates the node
+	h.Shows("#panel-silence", "")
+	h.Tap(`[data-nav="more"]`, "")
 	h.Tap("#more-admin", "")
 	h.Shows("#main", "root key is still on this node")
 	h.Judge("overview-new")

@@ -37,8 +37,9 @@ type plan struct {
 	Password       string `json:"password" toml:"password"`
 	Network        string `json:"network" toml:"network"`
 	AdminPassword  string `json:"admin_password" toml:"admin_password"`
-	Harden         bool   `json:"-" toml:"harden"`  // the page always does
-	Room           string `json:"room" toml:"room"` // title of a new network's room for everybody; empty for none
+	Harden         bool   `json:"-" toml:"harden"`      // the page always does
+	MayOperate     bool   `json:"-" toml:"may_operate"` // the founder may; always set by the page
+	Room           string `json:"room" toml:"room"`     // title of a new network's room for everybody; empty for none
 	Link           string `json:"link" toml:"link"`
 	LinkPassword   string `json:"link_password" toml:"link_password"`
 	Backup         string `json:"-" toml:"backup"` // a file beside the plan
@@ -144,7 +145,7 @@ func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := p.signFirstPolicy(ctx, h); err != nil {
+	if err := p.signFirstPolicies(ctx, h, user); err != nil {
 		return r, err
 	}
 	words, err := keys.Sheet(ctx, secret)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"outrider/mesh/identity"
 	"outrider/node"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -12,22 +13,41 @@ import (
 	"outrider/offline/policy"
 )
 
-// signFirstPolicy hardens a new network and gives it a room for everybody, if the plan asks for either.
-func (p plan) signFirstPolicy(ctx context.Context, h *home.Home) error {
-	if !p.Harden && p.Room == "" {
-		return nil
-	}
-	first := rules.NewConfig{Group: policy.Default, Push: true, AdminPassword: []byte(p.AdminPassword)}
+// operatorsGroup is the security group that the admin page shows as "Node operators".
+const operatorsGroup = "node-operators"
+
+// firstPolicies returns the policies with which the plan begins a network.
+func (p plan) firstPolicies(founder identity.UserID) (list []rules.NewConfig) {
+	everybody := rules.NewConfig{Group: policy.Default}
 	if p.Harden {
-		first.Settings = map[string]string{"hardened": policy.On}
+		everybody.Settings = map[string]string{"hardened": policy.On}
 	}
 	if p.Room != "" {
-		first.NetworkRooms = []string{p.Room}
+		everybody.NetworkRooms = []string{p.Room}
+	}
+	if p.Harden || p.Room != "" {
+		list = append(list, everybody)
+	}
+	if p.MayOperate {
+		list = append(list, rules.NewConfig{Group: operatorsGroup, Members: []string{founder.String()}, Settings: map[string]string{"may-operate": policy.On}})
+	}
+	return list
+}
+
+func (p plan) signFirstPolicies(ctx context.Context, h *home.Home, founder identity.UserID) error {
+	list := p.firstPolicies(founder)
+	if len(list) == 0 {
+		return nil
 	}
 	policies, closeStore, err := node.OfflineConfigs(h, config.Default(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	_, err = policies.IssueConfig(ctx, first)
-	return errors.Join(err, closeStore())
+	for _, q := range list {
+		q.Push, q.AdminPassword = true, []byte(p.AdminPassword)
+		if _, err := policies.IssueConfig(ctx, q); err != nil {
+			return errors.Join(err, closeStore())
+		}
+	}
+	return closeStore()
 }

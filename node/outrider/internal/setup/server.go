@@ -186,7 +186,7 @@ func (s *server) apply(w http.ResponseWriter, r *httpd.Request) error {
 		return refusal(http.StatusConflict, "setup_busy", "another setup of this node is in progress")
 	}
 	defer s.busy.Store(false)
-	p.Harden = true
+	p.Harden, p.MayOperate = true, true
 	var result Result
 	r.WithoutDeadline(func() {
 		upload := paced{rest, http.NewResponseController(w), r.Pause}
