@@ -51,11 +51,11 @@ func TestAdminsAreAddedAndRemoved(t *testing.T) {
 	again()
 	d.Lacks("dialog, #root-make", "")
 
-	// The command that the page names makes a second admin, who is offered what the role allows.
-	d.press("#admin-add", "dialog summary", `#admin-role [value="invite"]`)
-	command := append(strings.Fields(d.text("#admin-command"))[1:], "--words-file", file(t, words))
+	// A second admin is offered what the role allows.
+	d.press("#admin-add")
+	d.Shows(`dialog a[href="/handbook/admins#add-an-admin"]`, "handbook")
 	d.closeSheet()
-	_, err := bob.CLI(bob.Ctx, scenario.AdminPassword+"\n", append(command, "--password-file", "-")...)
+	_, err := bob.CLI(bob.Ctx, scenario.AdminPassword+"\n", "admin", "add", "--role", "invite", "--words-file", file(t, words), "--password-file", "-")
 	rig.Must(t, err)
 	other := enter(bob, phone)
 	other.Shows("#invite-one", "")

@@ -5,26 +5,14 @@ import { t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, mayAll, rehearse, session } from './calls.mjs';
 import { printKey } from './paper.mjs';
-import { act, actions, button, card, check, chip, choice, confirm, done, field, forOperator, form, live, named, notice, quiet, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, check, chip, confirm, done, field, form, handbookLink, live, named, notice, quiet, screen, sheet, word } from './parts.mjs';
 import { archiveWarnings } from './successor.mjs';
 
 /** @typedef {{ id: string, role: string, name: string, here: boolean, removed: boolean }} Admin */
 
-const ROLES = ['full', 'invite', 'policy', 'read'];
 const phraseField = () => h('textarea', { id: 'sheet-words', rows: 4, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' });
 
-/**
- * Shows the command that adds an admin. The command runs on the new admin's node, so that the admin
- * key is generated there and never transferred.
- */
-function showAddAdmin() {
-  const role = choice('admin-role', t('admin.role'), ROLES.map((r) => [r, t(`admin.role.${r}`)]));
-  const command = h('pre', { class: 'sample', id: 'admin-command' });
-  const updateCommand = () => { command.textContent = ['outrider admin add', '--role', role.value()].join(' '); };
-  role.el.addEventListener('change', updateCommand);
-  updateCommand();
-  sheet(t('admin.admins.add')).show(h('p', t('admin.admins.add.about')), forOperator([role.el, command]));
-}
+const showAddAdmin = () => sheet(t('admin.admins.add')).show(h('p', t('admin.admins.add.about')), handbookLink('admins#add-an-admin'));
 
 /**
  * Asks for the root key's recovery phrase and removes an admin. A dry run first lists what the

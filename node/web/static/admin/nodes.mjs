@@ -2,13 +2,13 @@
 // The Nodes screen: every node of the network, with the status that it last reported.
 import { h } from '../lib/dom.mjs';
 import { ago, bytes, fullTime, now, number, span, t } from '../lib/i18n.mjs';
-import { label, namesCommand } from '../lib/text.mjs';
+import { label, withoutCommands } from '../lib/text.mjs';
 import { get, may, mayAll } from './calls.mjs';
 import { captureActions, lockChip, noteShown } from './capture.mjs';
 import { showCard } from './card.mjs';
 import { coreAccess, delivery } from './links.mjs';
 import { lossForm, preview } from './lost.mjs';
-import { act, actions, button, chip, confirm, done, english, facts, field, forOperator, form, line, live, mend, named, points, progress, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, chip, confirm, done, english, facts, field, form, handbookLink, line, live, mend, named, points, progress, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {{ state: string, why?: string }} Progress */
 /** @typedef {{ id: string, severity: string, sentence?: string, cure?: string }} Finding */
@@ -24,7 +24,8 @@ const SILENT_MS = 2 * 86400e3;
 
 const percent = (/** @type {number} */ n) => number(n / 100, { style: 'percent' });
 const clockOffsetText = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > MAX_CLOCK_OFFSET_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
-const cure = (/** @type {string} */ text) => (namesCommand(text) ? forOperator(english(text)) : english(text));
+/** A fix that needs a shell is left to the node's operator. */
+const cure = (/** @type {string} */ text) => (withoutCommands(text) === text ? english(text) : [t('admin.operator'), handbookLink('health')]);
 const power = (/** @type {Report} */ r) => [word(`admin.power.${r.power}`, r.power), r.battery_percent === undefined ? null : ` ${percent(r.battery_percent)}`];
 
 /**

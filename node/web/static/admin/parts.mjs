@@ -3,7 +3,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { currentLanguage, has, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
-import { label } from '../lib/text.mjs';
+import { label, withoutCommands } from '../lib/text.mjs';
 import { Refusal, is, signed } from './calls.mjs';
 
 /** @typedef {import('./calls.mjs').Proof} Proof */
@@ -33,8 +33,8 @@ export const quiet = (/** @type {unknown[]} */ ...text) => h('p', { class: 'quie
 export const notice = (/** @type {unknown[]} */ ...text) => h('p', { class: 'notice' }, icon('warn'), h('span', text));
 export const points = (/** @type {unknown[]} */ list) => h('ul', { class: 'points' }, list.map((x) => h('li', x)));
 
-/** Folds away what only a shell on the node can do. */
-export const forOperator = (/** @type {unknown} */ content) => h('details', h('summary', t('admin.operator')), content);
+/** Links to the handbook's page on a task that needs a shell. */
+export const handbookLink = (/** @type {string} */ page) => actions(h('a', { class: 'button', href: `/handbook/${page}` }, h('span', t('admin.handbook'))));
 
 /** @type {(text: unknown, tone?: string) => HTMLElement} */
 export const chip = (text, tone = '') => h('span', { class: `chip ${tone}`.trim() }, text);
@@ -135,7 +135,9 @@ export function explain(cause) {
   if (code === 'mend') return message;
   if (has(`admin.error.${code}`)) return t(`admin.error.${code}`);
   if (TRANSLATED_CODES.includes(code)) return t(`error.${code}`, { n: Math.max(1, wait) });
-  const sentence = english(`${message.replace(/^[a-z]+ /, (first) => first[0].toUpperCase() + first.slice(1))}.`);
+  const reason = withoutCommands(message);
+  if (!reason) return t('error.unknown', { code: label(code, 40) });
+  const sentence = english(`${reason.replace(/^[a-z]+ /, (first) => first[0].toUpperCase() + first.slice(1))}.`);
   return currentLanguage() === 'en' ? sentence : [t(code === 'exists' ? 'error.exists' : 'admin.refused'), ' ', sentence];
 }
 

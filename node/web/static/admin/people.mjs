@@ -9,7 +9,7 @@ import { inviteAgain, inviteList, inviteOne, inviteTeam, readList, resetPassword
 import { howRead } from './lists.mjs';
 import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
-import { act, actions, button, card, chip, choice, chooser, confirm, facts, forOperator, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, chip, choice, chooser, confirm, facts, handbookLink, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 import { showPetition } from './petition.mjs';
 import { archiveWarnings } from './successor.mjs';
 import { suspendButtons, suspendList } from './suspend.mjs';
@@ -70,7 +70,7 @@ function admit(e) {
   const pick = (/** @type {string} */ id, /** @type {string} */ legend, /** @type {Enrolment['users']} */ list) => (list.length > 1 ? choice(id, legend, list.map((x) => [x.id, x.id])) : null);
   const user = pick('admit-user', t('admin.admit.key'), e.users);
   const node = pick('admit-node', t('admin.node'), e.nodes);
-  confirm(t('admin.admit'), [h('p', t('admin.admit.about', { name: label(e.name) })), e.state === 'conflict' ? [notice(t('admin.admit.conflict')), forOperator(h('code', 'outrider admit list'))] : null, user?.el, node?.el],
+  confirm(t('admin.admit'), [h('p', t('admin.admit.about', { name: label(e.name) })), e.state === 'conflict' ? [notice(t('admin.admit.conflict')), handbookLink('members#one-link-for-a-team')] : null, user?.el, node?.el],
     () => act('/network/enrolments/accept', { who: e.id, user_key: user?.value(), node: node?.value() }).then(() => t('admin.sent')));
 }
 

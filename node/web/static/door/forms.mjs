@@ -2,6 +2,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { has as ofPage, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
+import { withoutCommands } from '../lib/text.mjs';
 import { has, say } from './words.mjs';
 
 export const MIN_PASSWORD = 12;
@@ -45,7 +46,7 @@ export function explain(e) {
   const key = `error.${e.code}`;
   if (e.code === 'password_rule') return `${t(key)} (${e.message})`; // only the node knows the rule
   if (has(key)) return say(key, { n: e.wait });
-  return ofPage(key) ? t(key, { n: Math.max(1, e.wait) }) : say('error.other', { message: e.message }); // the page has words for the others
+  return ofPage(key) ? t(key, { n: Math.max(1, e.wait) }) : say('error.other', { message: withoutCommands(e.message) }); // the page has words for the others
 }
 
 /** What a person has to mend before anything is sent. */

@@ -87,5 +87,8 @@ export function print(o) {
   return prints.get(o);
 }
 
-/** Whether advice from the node needs a shell. */
-export const namesCommand = (s) => /\b(outrider|systemctl|sudo) [a-z-]/.test(s ?? '');
+const COMMAND = /\b(outrider|systemctl|sudo) [a-z-]|`[a-z][^`]* [^`]*`/;
+
+/** Drops the brackets and clauses of a node's advice that need a shell. */
+export const withoutCommands = (s) => String(s ?? '').replace(/ \([^()]*\)/g, (aside) => (COMMAND.test(aside) ? '' : aside))
+  .match(/.*?([.;:] |$)/gs).filter((clause) => !COMMAND.test(clause)).join('').replace(/[;:]? $/, '');

@@ -4,7 +4,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { call } from '../lib/api.mjs';
 import { t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
-import { label } from '../lib/text.mjs';
+import { label, withoutCommands } from '../lib/text.mjs';
 import { choice, errorText } from '../ui/parts.mjs';
 
 /**
@@ -39,7 +39,7 @@ export const result = (/** @type {unknown} */ text) => h('p', { class: 'strong',
 
 /** Renders clauses of the node, which are in English, as sentences. */
 export const english = (/** @type {string[]} */ ...clauses) => h('span', { lang: 'en' },
-  clauses.filter(Boolean).map((clause) => label(clause, 400).replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.')).join(' '));
+  clauses.map(withoutCommands).filter(Boolean).map((clause) => label(clause, 400).replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.')).join(' '));
 
 /** The app's own texts for the general codes are about messages, so the node's reason is shown. @param {any} cause */
 export function explain(cause) {

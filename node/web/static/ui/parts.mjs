@@ -123,7 +123,7 @@ export function errorText(e) {
   const params = { n: Math.max(1, Math.ceil(e?.retryAfter || 1)), group: text.label(e?.body?.error?.group, 40), since: fullTime(e?.body?.error?.since) };
   if (has(`error.${code}`)) return t(`error.${code}`, params);
   if (e?.status === 429) return t('error.too_many_requests', params);
-  const said = [String(e?.message ?? '').replace(/^[a-z]+: /, ''), text.namesCommand(e?.hint) ? '' : e?.hint].map((x) => text.label(x, 300)).filter(Boolean).map((x) => (/[.!?]$/.test(x) ? x : `${x}.`));
+  const said = [String(e?.message ?? '').replace(/^[a-z]+: /, ''), e?.hint].map((x) => text.label(text.withoutCommands(x), 300)).filter(Boolean).map((x) => (/[.!?]$/.test(x) ? x : `${x}.`));
   return said.length && e?.status ? said.join(' ') : t('error.unknown', { code: text.label(code || e?.name, 40) });
 }
 
@@ -142,7 +142,7 @@ export const fileHeld = (m) => ['file_no_space', 'file_over_limit', 'file_stoppe
 /** What can be done about it. */
 export function hintText(m) {
   const key = `hint.${m.reason_code}`;
-  return m.reason_code && has(key) ? t(key, { name: other(m) }) : text.label(m.hint, 300);
+  return m.reason_code && has(key) ? t(key, { name: other(m) }) : text.label(text.withoutCommands(m.hint), 300);
 }
 
 /** Progress as a bar with its words. */

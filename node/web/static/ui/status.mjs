@@ -55,7 +55,7 @@ function content(s) {
 function warnings(list) {
   if (!Array.isArray(list) || list.length === 0) return null;
   const loud = (w) => !QUIET.includes(w.code);
-  const say = (key, said, w) => (has(key) ? t(key, { size: bytes(w.bytes), name: text.label(w.name, 64) }) : text.label(said, 300));
+  const say = (key, said, w) => (has(key) ? t(key, { size: bytes(w.bytes), name: text.label(w.name, 64) }) : text.label(text.withoutCommands(said), 300));
   return h('section', { class: 'card warnings', id: 'warnings' }, h('h2', t(list.some(loud) ? 'warn.title' : 'warn.notes')), h('ul', list.map((w) => h('li', { class: loud(w) && 'notice', 'data-code': text.label(w.code, 40) }, loud(w) && icon('warn'),
     h('div', h('p', say(`warn.${w.code}`, w.message, w)), h('p', { class: 'quiet' }, say(`warn.${w.code}.todo`, w.hint, w), w.code === 'page_shared' ? [' ', h('a', { href: '/install/' }, `${location.origin}/install/`)] : null), remedyLink(w.code))))));
 }
