@@ -49,6 +49,7 @@ func TestNarrowWordsAreWhole(t *testing.T) {
 	}
 	check("the way to the one-time code sticks to what is around it", `(() => { const at = (s) => document.querySelector(s).getBoundingClientRect(); return at('#login-door').top - at('#login-submit').bottom >= 8 && at('.login-door + .quiet').top - at('#login-door').bottom >= 8; })()`)
 
+	st.must(st.Focus("#login-name"))
 	st.must(st.Login(account, password))
 	for _, name := range []string{"Tamsin Reyes", "Mora Lindqvist"} {
 		st.must(st.OpenChat(name))
