@@ -94,6 +94,33 @@ func TestBoxedNode(t *testing.T) {
 	b.run(m, "", "grep", "Done", "/run/drive/outrider-setup/a.txt")
 }
 
+// mockNetworkManager asks for a hotspot on a machine whose Wi-Fi adapters are listed in /run/adapters.
+const mockNetworkManager = `mkdir -p /etc/NetworkManager/system-connections
+touch /boot/outrider-hotspot.txt /run/adapters
+printf '#!/bin/sh\ncat /run/adapters\n' >/usr/bin/nmcli
+chmod +x /usr/bin/nmcli
+ln -s true /usr/bin/nm-online`
+
+func TestSetupWaitsForAWiFiAdapter(t *testing.T) {
+	b := newBench(t, "alpha")
+	m := b.machine("alpha")
+	b.run(m, "", "sh", "-ec", mockNetworkManager)
+	b.install(m, "1.0.0")
+	b.awaitSetupPage("alpha")
+	b.run(m, "", "grep", "no Wi-Fi interface", "/boot/outrider-setup.txt")
+
+	const retries = "outrider-setup-hotspot"
+	b.run(m, "", "systemctl", "is-active", retries)
+	b.run(m, "", "systemctl", "stop", "outrider-setup")
+	b.fails(m, "systemctl", "is-active", retries)
+	b.run(m, "", "systemctl", "start", "outrider-setup")
+
+	b.run(m, "wlan0:wifi:disconnected:\n", "tee", "/run/adapters")
+	b.await("the hotspot on the label", func() bool {
+		return strings.Contains(b.run(m, "", "cat", "/boot/outrider-setup.txt"), " on wlan0")
+	})
+}
+
 // plugIntoNewNode empties the node and runs the drive's unit with a setup file from standard
 // input. These machines have no block devices, so a bind mount stands in for the drive.
 const plugIntoNewNode = `mkdir -p /run/drive/outrider-setup /opt/mock
