@@ -104,6 +104,10 @@ chroot "$root" /bin/sh -c "$INSTALL"
 
 echo "@step writing the image"
 umount --recursive "$root"
+# Only new and changed files are copied back, so a removal has to be repeated.
+if [ -n "$boot" ] && mdir -i "$image@@$fat" ::outrider-code.txt >/dev/null 2>&1; then
+	mdel -i "$image@@$fat" ::outrider-code.txt
+fi
 for entry in "$WORK"/boot/*; do
 	if [ -e "$entry" ] && [ -n "$(find "$entry" -newer "$WORK/table")" ]; then
 		mcopy -s -Q -D o -i "$image@@$fat" "$entry" ::/
