@@ -5,11 +5,13 @@ package install_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -49,25 +51,52 @@ ip netns exec phone busybox udhcpc -i $wlan -n -q -t 60 -s /tmp/lease`
 
 const phone = "ip netns exec phone curl -sS --fail-with-body --cacert /tmp/ca.pem -H 'X-Outrider: 1' "
 
-func bootCard(ctx context.Context, t *testing.T, image string, cable *os.File) card {
-	defer cable.Close()
-	c, dir := card{socket: socket{T: t, ctx: ctx}}, t.TempDir()
-	output(t, dir, nil, "cp", image, "disk")
-	var err error
-	c.pc, err = install.BootCard(ctx, dir, cable)
-	c.must(err)
-	t.Cleanup(c.pc.PowerCut)
-	return c
+// bootCards boots two copies of the image at once, with a cable between them.
+func bootCards(ctx context.Context, t *testing.T, image string) (one, two card) {
+	cable, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	booted := make(chan error, len(cable))
+	for i, c := range []*card{&one, &two} {
+		dir := t.TempDir()
+		c.socket = socket{T: t, ctx: ctx, image: filepath.Join(dir, "drive")}
+		output(t, dir, nil, "cp", image, "disk")
+		go func() {
+			end := os.NewFile(uintptr(cable[i]), "cable")
+			defer end.Close()
+			pc, err := install.BootCard(ctx, dir, end)
+			if err == nil {
+				c.pc = pc
+				t.Cleanup(pc.PowerCut)
+			}
+			booted <- err
+		}()
+	}
+	if err := errors.Join(<-booted, <-booted); err != nil {
+		t.Fatal(err)
+	}
+	return one, two
 }
 
 // connectPhone joins the hotspot that the card's label names, and fetches the node's CA.
 func (c *card) connectPhone() {
 	c.Helper()
-	c.await("test -s /boot/firmware/outrider-setup.txt")
+	c.await("grep ^address /boot/firmware/outrider-setup.txt")
 	c.Log(c.run("cat /boot/firmware/outrider-setup.txt"))
 	c.address = strings.Fields(c.label("address"))[0]
 	c.run(fmt.Sprintf("ssid=%q password=%q\n%s", c.label("Wi-Fi"), c.label("password"), joinHotspot))
 	c.await(phone + "-o /tmp/ca.pem http://" + c.address + ":7481/outrider-ca.pem")
+}
+
+// checkConnectivity asks what Android asks before it stays on a Wi-Fi network.
+func (c card) checkConnectivity() {
+	c.Helper()
+	const host = "connectivitycheck.gstatic.com"
+	c.await(fmt.Sprintf("ip netns exec phone busybox nslookup -type=a %s %s | grep -x 'Address: %[2]s'", host, c.address))
+	if got := c.run(phone + "-w '%{http_code}' -H 'Host: " + host + "' http://" + c.address + "/generate_204"); got != "204" {
+		c.Errorf("connectivity check = %q, want 204", got)
+	}
 }
 
 // setUp posts a plan from the phone, and returns the node's id.
@@ -83,15 +112,9 @@ func (c card) setUp(fields string) string {
 // twoCards boots two copies of the image, with a cable between them and no DHCP server. Each is
 // set up over its hotspot, and one sends the other a message.
 func twoCards(t *testing.T, dir string) {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*limit)
+	ctx, cancel := context.WithTimeout(t.Context(), 6*limit)
 	defer cancel()
-	cable, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	image := filepath.Join(dir, "node.img")
-	one := bootCard(ctx, t, image, os.NewFile(uintptr(cable[0]), "cable"))
-	two := bootCard(ctx, t, image, os.NewFile(uintptr(cable[1]), "cable"))
+	one, two := bootCards(ctx, t, filepath.Join(dir, "node.img"))
 	one.connectPhone()
 	two.connectPhone()
 	differ := func(what, a, b string) {
@@ -121,8 +144,39 @@ func twoCards(t *testing.T, dir string) {
 	one.await("outrider inbox list | grep 'from a blank card'")
 	t.Log("the first message has arrived")
 
-	// The radio's driver is loaded only after the service has started.
-	one.run("outrider radio add kiss /dev/ttyUSB0 --air-rate 1200; systemctl restart outrider")
-	one.must(one.pc.PlugSerial())
-	one.await("ls -l /proc/[0-9]*/fd | grep 'outrider outrider.*/dev/ttyUSB0'")
+	one.checkConnectivity()
+	one.useEquipment()
+}
+
+// useEquipment makes the requests of the screen This node that need a device or the root helper.
+func (c card) useEquipment() {
+	c.run("echo " + adminPassword + " | outrider policy set leaders --member alice --may-operate on --admin-password-file -")
+	var session struct{ Token string }
+	api := " https://" + c.address + ":7443/v1/"
+	c.must(json.Unmarshal([]byte(c.run(fmt.Sprintf(`%s --json '{"user":"alice","password":%q}' %ssession`, phone, userPassword, api))), &session))
+	request := phone + "-H 'Authorization: Bearer " + session.Token + "'" + api + "this-node"
+
+	// The serial driver is loaded only now, after the service has started.
+	c.must(c.pc.PlugSerial())
+	c.await(request + " | grep -E 'ttyUSB0|usb-QEMU'")
+	var state struct{ Ports []string }
+	c.must(json.Unmarshal([]byte(c.run(request)), &state))
+	c.run(fmt.Sprintf(`%s/radios --json '{"kind":"rnode","region":"eu868","port":%q}'`, request, state.Ports[0]))
+	c.await("ls -l /proc/[0-9]*/fd | grep /dev/ttyUSB0")
+
+	later := time.Now().Add(20 * time.Minute).UTC()
+	c.run(fmt.Sprintf(`%s/clock --json '{"now":%q,"password":%q}'`, request, later.Format(time.RFC3339), userPassword))
+	c.run(fmt.Sprintf("date; test $(date +%%s) -ge %d", later.Unix()))
+
+	shell(c.T, filepath.Dir(c.image), "truncate -s 128M drive; mformat -F -i drive ::")
+	c.must(c.pc.Plug(c.image))
+	c.await(request + "/drives | grep sda")
+	c.run(request + "/drives/sda/sync -X POST")
+	if got := shell(c.T, filepath.Dir(c.image), "mdir -b -i drive ::outrider-carry"); got == "" {
+		c.Error("got an empty folder on the drive, want the node's files")
+	}
+
+	// A new name disconnects the phone, so the response may not arrive.
+	c.run(fmt.Sprintf(`%s/hotspot --json '{"on":true,"ssid":"truck 7","password":%q}' >/tmp/renamed 2>&1 &`, request, userPassword))
+	c.await("cat /tmp/renamed; iw dev | grep 'ssid truck 7' && grep -rl 'truck 7' /var/lib/outrider")
 }

@@ -46,6 +46,7 @@ func imageContents(t *testing.T, dir string) {
 	for script, want := range map[string]string{
 		"mdir -b -i node.img@@1M":                              "::/outrider-hotspot.txt",
 		"mtype -i node.img@@1M ::config.txt":                   "arm_64bit=1",
+		"! mtype -i node.img@@1M ::outrider-code.txt 2>&1":     "not found",
 		read("cat /etc/machine-id"):                            "uninitialized",
 		read("cat /etc/modprobe.d/outrider-wifi.conf"):         "regdom=DE",
 		read("stat /usr/sbin/dnsmasq"):                         "regular",

@@ -66,6 +66,8 @@ func PreparePC(ctx context.Context) error {
 // virtio port.
 const pcTree = `cp -al "$LOWER" "$ROOT"
 trap 'rm -rf "$ROOT"' EXIT
+mkdir "$ROOT/etc/systemd/system.conf.d"
+printf '[Manager]\nDefaultTimeoutStartSec=600\nDefaultDeviceTimeoutSec=600\n' >"$ROOT/etc/systemd/system.conf.d/emulated.conf"
 cat >"$ROOT/etc/systemd/system/shell.service" <<'END'
 [Unit]
 Requires=dev-virtio\x2dports-shell.device
@@ -93,15 +95,19 @@ func BootCard(ctx context.Context, dir string, cable *os.File) (*PC, error) {
 	return bootDisk(ctx, dir, "/dev/vda2", cable)
 }
 
+// emulated holds kernel options for an emulated processor. With random addresses, QEMU would
+// translate the shared libraries again for every process.
+const emulated = "norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 nowatchdog"
+
 func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File) (_ *PC, err error) {
 	lower, err := pcRoot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	p := &PC{dir: dir}
-	p.qemu = exec.CommandContext(ctx, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35", "-m", "1024",
+	p.qemu = exec.CommandContext(ctx, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35,sata=off,smbus=off", "-m", "1024",
 		"-kernel", filepath.Join(lower, "vmlinuz"), "-initrd", filepath.Join(lower, "initrd.img"),
-		"-append", "root="+rootDevice+" rw cryptomgr.notests console=ttyS0 quiet mitigations=off systemd.wants=shell.service systemd.default_timeout_start_sec=600",
+		"-append", "root="+rootDevice+" rw console=ttyS0 quiet systemd.wants=shell.service "+emulated,
 		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
 		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
 		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")

@@ -12,16 +12,23 @@ import (
 
 // stockDisk lays a PC's root file system out like Raspberry Pi OS: a FAT boot partition, a
 // nearly full root partition, a pending first boot, and Wi-Fi switched off. The kernel
-// simulates two Wi-Fi adapters.
+// simulates two Wi-Fi adapters. To save emulation time, unrelated units are masked and udev
+// looks only at the devices in use.
 const stockDisk = pcTree + `
 mv "$ROOT/srv/packages" packages
 mkdir -p "$ROOT/boot/firmware" "$ROOT/var/lib/NetworkManager"
 put() { rm -f "$ROOT/$1"; printf "$2" >"$ROOT/$1"; } # the old file is a link into the cache
-put etc/fstab 'LABEL=root / ext4 defaults 0 0\nLABEL=BOOT /boot/firmware vfat x-systemd.device-timeout=600 0 0\n'
+put etc/fstab 'LABEL=root / ext4 defaults 0 0\nLABEL=BOOT /boot/firmware vfat defaults 0 0\n'
 put etc/machine-id 'uninitialized\n'
 put etc/modules 'mac80211_hwsim\n'
-mkdir "$ROOT/etc/systemd/system/systemd-modules-load.service.d"
-put etc/systemd/system/systemd-modules-load.service.d/emulated.conf '[Service]\nTimeoutSec=600\n'
+units=etc/systemd/system
+mkdir "$ROOT/$units/systemd-modules-load.service.d" "$ROOT/$units/systemd-udev-trigger.service.d"
+put $units/systemd-modules-load.service.d/emulated.conf '[Service]\nTimeoutSec=600\n'
+put $units/systemd-udev-trigger.service.d/emulated.conf '[Service]\nExecStart=\nExecStart=udevadm trigger -c add -s block -s net -s pci -s virtio\n'
+for unit in getty.target timers.target modprobe@.service e2scrub_reap.service systemd-logind.service systemd-networkd.service \
+	systemd-hostnamed.service systemd-networkd.socket systemd-rfkill.socket dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount; do
+	ln -s /dev/null "$ROOT/$units/$unit"
+done
 put var/lib/NetworkManager/NetworkManager.state '[main]\nWirelessEnabled=false\n'
 put var/lib/systemd/random-seed 'the same on every card'
 size=$(($(du -sm "$ROOT" | cut -f1) + 70))
@@ -29,6 +36,7 @@ truncate -s $((33 + size))M stock.img
 printf '1M,32M,c\n33M,,L\n' | sfdisk -q stock.img
 mformat -i stock.img@@1M -T 65536 -v BOOT ::
 echo arm_64bit=1 | mcopy -i stock.img@@1M - ::config.txt
+echo SAMEONALLCRD | mcopy -i stock.img@@1M - ::outrider-code.txt
 mkfs.ext4 -qF -b 4096 -L root -E offset=$((33 << 20)),nodiscard -d "$ROOT" stock.img ${size}M`
 
 // Stock writes stock.img to dir, a Debian disk image without Outrider. The folder "packages"
