@@ -153,8 +153,8 @@ func TestFlashFollowsANewSecretOnAPacketRadio(t *testing.T) {
 		took = append(took, flashAfterRevocation(t, seed))
 	}
 	slices.Sort(took)
-	if got, most := took[len(took)*3/4], 20*time.Second; got > most {
-		t.Errorf("the upper quartile is %v, want at most %v", got, most)
+	if got, most := took[len(took)*9/10], 18*time.Second; got > most {
+		t.Errorf("the 90th percentile is %v, want at most %v", got, most)
 	}
 }
 

@@ -22,9 +22,8 @@ type handover struct {
 }
 
 const (
-	publicKeySize  = 65
-	requestRepeats = 3
-	fewSessions    = 3 // whose offers need little time to avoid each other
+	publicKeySize = 65
+	fewSessions   = 3 // whose offers need little time to avoid each other
 )
 
 func kem() hpke.KEM { return hpke.DHKEM(ecdh.P256()) }
@@ -92,7 +91,7 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 		e.leaveSilentGiver()
 	}
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
-	e.plan(plan{kind: kindRequest, key: under, due: now + e.requestDelay(), body: body, repeats: requestRepeats})
+	e.plan(plan{kind: kindRequest, key: under, due: now + e.requestDelay(), body: body, repeats: e.requestRepeats()})
 	return nil
 }
 
@@ -108,6 +107,9 @@ func (e *Endpoint) requestDelay() time.Duration {
 // repeatDelay is how long a plan waits for its answer. Among few packet radios no other hand-overs
 // delay a grant, so a lost fragment is asked for sooner. The last attempt still allows for a busy giver.
 func (e *Endpoint) repeatDelay(p plan) time.Duration {
+	if e.quickHandover() && p.kind == kindRequest && p.repeats > 2 {
+		return e.cfg.Window() + e.jitter()/4 // until the first fragment; see awaitFragment
+	}
 	if e.cfg.Packet != nil && p.kind == kindRequest && p.repeats > 1 && len(e.sessions) <= fewSessions {
 		return 2*e.cfg.Window() + e.jitter()/2
 	}

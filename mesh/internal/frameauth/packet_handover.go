@@ -17,6 +17,25 @@ type grant struct {
 	asked   uint8 // as assembly.lacking
 }
 
+// A request is repeated slowRepeats times. In a quick hand-over, quickRepeats come before those.
+const (
+	slowRepeats  = 3
+	quickRepeats = 2
+)
+
+// quickHandover reports whether the nodes are few and a packet radio is fast, so that a needless
+// request costs less than a late one.
+func (e *Endpoint) quickHandover() bool {
+	return e.cfg.Packet != nil && len(e.sessions) <= fewSessions && e.cfg.Packet.Period() <= 500*time.Millisecond
+}
+
+func (e *Endpoint) requestRepeats() int {
+	if e.quickHandover() {
+		return slowRepeats + quickRepeats
+	}
+	return slowRepeats
+}
+
 // handOver makes the frames of a request or a grant. Each fragment follows its addressee's name.
 func (e *Endpoint) handOver(p plan) (frames [][]byte) {
 	s := e.sessions[uint24(p.body[1:])]
@@ -43,6 +62,18 @@ func (e *Endpoint) onPacketHandover(now time.Duration, s *session, f frame) {
 	}
 	if message := s.message.add(f.body[4:]); message != nil {
 		e.onHandover(now, s, f, slices.Concat(e.id[:4], message))
+	} else if f.kind == kindGrant && e.quickHandover() {
+		e.awaitFragment(now, s)
+	}
+}
+
+// awaitFragment times the next request to a giver by its latest fragment. The others follow it
+// directly, so one that is not here within a window is lost.
+func (e *Endpoint) awaitFragment(now time.Duration, giver *session) {
+	for i, p := range e.plans {
+		if p.kind == kindRequest && p.repeats > 0 && uint24(p.body[1:]) == giver.id.name() {
+			e.plans[i].due = now + e.cfg.Window()
+		}
 	}
 }
 
@@ -57,7 +88,7 @@ func (g *grant) keep(request, given, body []byte) []byte {
 // leaveSilentGiver ends a request that has brought nothing: the giver may be out of airtime.
 func (e *Endpoint) leaveSilentGiver() {
 	e.plans = slices.DeleteFunc(e.plans, func(p plan) bool {
-		if p.kind != kindRequest || p.repeats == requestRepeats {
+		if p.kind != kindRequest || p.repeats >= slowRepeats {
 			return false
 		}
 		s := e.sessions[uint24(p.body[1:])]
