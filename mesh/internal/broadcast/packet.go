@@ -60,6 +60,8 @@ func (e *Engine) spread(now Time, it Item) {
 		j.due, j.copies = now+e.within(t.slot/4), min(3-int(it.Class), 1+2*len(e.near.all))
 	case it.Own: // one text makes all its readers write a receipt
 		j.due += e.within(2 * t.window)
+	case it.Confirm && e.hurries(j): // its author may not know yet that the faster path has failed
+		j.copies = 1
 	case it.Queue == Urgent, gateway && (it.Class == Live || it.Class == Receipt):
 	case it.Class <= Mail:
 		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, left: 2, due: j.due + t.slot})

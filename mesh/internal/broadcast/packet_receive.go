@@ -83,7 +83,7 @@ func (e *Engine) dispatchPacket(now Time, n *neighbour, r *record) {
 		}
 	case kindHave:
 		for _, key := range r.keys {
-			e.out.acknowledged(key, n.name)
+			e.onAcknowledged(n, key)
 		}
 		e.dispatch(now, n, r)
 	case kindSums, kindList:
@@ -105,7 +105,7 @@ func (e *Engine) onBundle(now Time, n *neighbour, r *record) {
 	if j := e.out.find(r.key); j != nil && j.alert() && n.covered && e.budget.cheap() {
 		return // it came to n by the faster path, and n does not repeat it if it is lost
 	}
-	e.out.acknowledged(r.key, n.name)
+	e.onAcknowledged(n, r.key)
 	it, held := e.item(r.key)
 	switch {
 	case !held && r.class <= Mail:

@@ -49,9 +49,6 @@ func (e *Engine) Rekeyed(now Time, with Name) {
 			continue
 		}
 		j := &job{Item: it, targets: []Name{with}, since: now, due: now + e.within(e.timing().window), copies: 1}
-		if e.budget.cheap() { // a room's new key takes many frames, and its messages wait for it
-			j.parity = e.cfg.FrameSize / symbolSize
-		}
 		if queued := e.out.find(a.key); queued != nil {
 			j.targets = append(j.targets, queued.targets...)
 		}

@@ -112,7 +112,7 @@ func (e *Engine) repairCredit() time.Duration { return min(3*e.budget.paced(repa
 // repeatGap is how long a job waits for an answer before its next copy.
 func (e *Engine) repeatGap(j *job) time.Duration {
 	t := e.timing()
-	if j.alert() && j.sent == 0 && e.budget.cheap() {
+	if e.hurries(j) && j.asker == 0 && j.sent == 0 {
 		return 3*t.slot + e.within(t.slot) // only the first hearer's turn
 	}
 	gap := t.rtt + e.within(t.window)
@@ -124,6 +124,7 @@ func (e *Engine) repeatGap(j *job) time.Duration {
 
 func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 	t := e.timing()
+	e.addParity(j)
 	e.out.fill(now, b, j, e.seq+1, e.repeatGap(j))
 	if b.empty() {
 		return

@@ -159,7 +159,11 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 }
 
 func (e *Engine) onContent(now Time, n *neighbour, r *record) {
-	e.out.overheard(r, e.near.within(n))
+	if j := e.out.find(r.key); j != nil && r.kind == kindSymbols && e.hurries(j) {
+		e.shareSymbols(now, n, j, r)
+	} else {
+		e.out.overheard(r, e.near.within(n))
+	}
 	e.confirmedBy(n, func(key Key) bool { return key == r.key })
 	w := e.want(now, n, r.key, r.class)
 	if w == nil {

@@ -1,0 +1,43 @@
+package broadcast
+
+import (
+	"testing"
+	"time"
+
+	"outrider/mesh/sim/air"
+)
+
+// urgentJob returns a station on a fast packet radio, with an urgent item for one neighbour, and its other neighbour.
+func urgentJob(t *testing.T, size uint32) (*station, *job, *neighbour) {
+	w := newBand(t, band{nodes: 3, lora: air.ShortFast, duty: 1000}, 1)
+	w.run(30 * time.Minute)
+	s := w.all[0]
+	j := &job{Item: Item{Key: 1, Class: Urgent, Queue: Urgent, Size: size}, targets: []Name{s.near.all[0].name}}
+	s.out.push(j)
+	return s, j, s.near.all[1]
+}
+
+func TestOnlyANeighbourWithoutAFasterPathEndsRepetitions(t *testing.T) {
+	for _, covered := range []bool{false, true} {
+		s, j, other := urgentJob(t, textSize)
+		j.Own, j.sent, other.covered = true, 1, covered
+		s.dispatchPacket(s.w.now, other, &record{kind: kindHave, class: Urgent, keys: []Key{j.Key}})
+		if got := s.out.find(j.Key) != nil; got != covered {
+			t.Errorf("with covered = %v, still repeated = %v, want the same", covered, got)
+		}
+	}
+}
+
+func TestRepeatedSymbolsOfAnotherHolderCountOnce(t *testing.T) {
+	const symbols, heard = 20, 3
+	s, j, other := urgentJob(t, symbols*symbolSize)
+	for range 4 {
+		s.onContent(s.w.now, other, &record{kind: kindSymbols, class: Urgent, key: j.Key, size: int(j.Size), data: make([]byte, heard*symbolSize)})
+	}
+	if got, want := j.need[0], symbols+packetFrame/symbolSize-heard; got != want {
+		t.Errorf("symbols left to send = %d, want %d with parity", got, want)
+	}
+	if j.due <= s.w.now {
+		t.Error("the job is due, want it to wait for the other holder")
+	}
+}
