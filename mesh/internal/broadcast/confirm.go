@@ -164,8 +164,24 @@ func (e *Engine) attemptPause(now Time, attempts int) time.Duration {
 // backlogged reports whether frames wait in the radios while a node has more to send.
 // The queueing delay alone does not show that: its estimate stays high once nothing is heard.
 func (e *Engine) backlogged(now Time) bool {
-	sending := func(n *neighbour) bool { return now < n.busyUntil(Classes) }
-	return e.meter.queue > e.timing().frame && slices.ContainsFunc(e.near.all, sending)
+	return e.meter.queue > e.timing().frame && e.othersSending(now)
+}
+
+func (e *Engine) othersSending(now Time) bool {
+	return slices.ContainsFunc(e.near.all, func(n *neighbour) bool { return now < n.busyUntil(Classes) })
+}
+
+// loneAlarm returns the job of this node's only urgent message while that competes with a backlog,
+// and otherwise nil. Each frame then waits seconds for its turn, so none goes between the copies.
+func (e *Engine) loneAlarm(now Time) *job {
+	jobs := e.out.jobs
+	if len(jobs) == 0 || len(jobs) > 1 && jobs[1].Queue == Urgent {
+		return nil
+	}
+	if j := jobs[0]; j.alarming() && j.express() && !j.requested && e.backlogged(now) && e.feedbackUpTo(Urgent) > now {
+		return j
+	}
+	return nil
 }
 
 // yieldToUrgent pauses a backlog for a round trip, so that the repair and confirmation of an

@@ -245,3 +245,23 @@ func TestACopyFromACoveredNeighbourDoesNotEndTheAuthorsRepetitions(t *testing.T)
 	author.onBundle(w.now, author.near.get(beside.cfg.Self), &record{kind: kindBundle, class: Urgent, key: key})
 	w.await(2*time.Second, key)
 }
+
+func TestFlashBehindABacklogGoesInShortFrames(t *testing.T) {
+	w := reunitedUnit(t, 1)
+	s := w.all[1]
+	s.meter.queue = 2 * time.Second
+	s.near.all[0].busy[Mail] = w.now + time.Minute
+	first := s.seq
+	key := s.writeFlash(flashSize)
+	for now := w.now; s.out.find(key) != nil; {
+		_, now = s.Poll(now)
+	}
+	if got := s.seq - first; got != 3 {
+		t.Errorf("frames until the last copy = %d, want 3", got)
+	}
+	for seq := first + 1; seq <= s.seq; seq++ {
+		if got := int(s.pacer.sizes[uint8(seq)]); got > 2*flashSize {
+			t.Errorf("a frame has %d bytes, want only the message and a digest", got)
+		}
+	}
+}

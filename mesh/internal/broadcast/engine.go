@@ -199,7 +199,7 @@ func (e *Engine) copies(now Time, class Class, targets int) int {
 	switch {
 	case class <= Mail && loss >= 18 && !crowded:
 		return 2
-	case class == Urgent && loss >= 5 && e.backlogged(now): // a repair would take many seconds
+	case class == Urgent && loss >= 5 && e.othersSending(now): // a repair would take many seconds
 		return 2
 	case class == Urgent:
 		return 1

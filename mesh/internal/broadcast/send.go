@@ -36,6 +36,12 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 		return frame, now
 	}
 	data := e.dataDue(now)
+	if j := e.loneAlarm(now); j != nil {
+		if at := max(data, j.due); at > now {
+			return nil, min(next, at, confirm, talk)
+		}
+		return e.sendAlone(now, j)
+	}
 	feedback := e.feedbackDue()
 	beacon := max(e.beacon, e.pacer.own)
 	if at := min(data, feedback, beacon); at > now {
@@ -64,8 +70,8 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if beacon > now {
 		e.fillDigest(now, b)
 	}
-	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 && now >= e.pacer.express.Ready(e.expressCost(3*expressSize)) {
-		e.pacer.express.Charge(now, e.expressCost(len(b.buf)))
+	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 {
+		e.chargeExpress(now, len(b.buf))
 	}
 	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (data <= now || now >= e.pressed()) && (now >= e.probe || data <= now && e.seq%pairEvery == 0 && !e.speechMayBegin())
 	if e.Alerting() && e.timing().frame > slowFrame { // the radio may drop the second frame of a pair
@@ -99,6 +105,24 @@ func (e *Engine) Tidy(now Time) Time {
 		next = min(next, n.expires())
 	}
 	return next
+}
+
+// sendAlone is Poll for a frame with only one short item.
+func (e *Engine) sendAlone(now Time, j *job) (frame []byte, next Time) {
+	b := newBuilder(e.frameSize())
+	e.out.fill(now, b, j, e.seq+1, e.meter.air(int(j.Size)))
+	if b.empty() {
+		return nil, now + time.Millisecond
+	}
+	e.fillDigest(now, b)
+	e.chargeExpress(now, len(b.buf))
+	return e.finish(now, b, 0), now
+}
+
+func (e *Engine) chargeExpress(now Time, size int) {
+	if now >= e.pacer.express.Ready(e.expressCost(3*expressSize)) {
+		e.pacer.express.Charge(now, e.expressCost(size))
+	}
 }
 
 // secondOfPair returns a frame to follow the last at once, from which receivers measure
@@ -212,6 +236,9 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 	for _, j := range e.out.order(now, now >= e.pacer.own) {
 		if j.ready > now || e.talk.pause.holds(now, j.Queue) || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
 			continue
+		}
+		if b.payload[Urgent] > 0 && j.Queue > Urgent && j.asker != 0 {
+			continue // a backlog would make the frame, and the wait for its next copy, several times as long
 		}
 		before := len(b.buf)
 		more := e.out.fill(now, b, j, e.seq+1, e.meter.air(int(j.Size))+slot/2+e.within(slot))
