@@ -243,12 +243,24 @@ func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
 	if d.err != nil || !d.auth.Introduced() {
 		return nil, next
 	}
+	if until := d.pausedUntil(); until > now {
+		return nil, min(next, until)
+	}
 	payload, again := d.engine.Poll(now)
 	if payload != nil {
 		frames = [][]byte{sealPacket(d.auth, payload)}
 		d.urgent = d.engine.PolledUrgent()
 	}
 	return frames, min(next, again)
+}
+
+// pausedUntil is when a hand-over of the network secret lets data frames pass again.
+func (d *channelDriver) pausedUntil() time.Duration {
+	var readers []uint32
+	for _, name := range d.engine.Uncovered() {
+		readers = append(readers, uint32(name))
+	}
+	return d.auth.PausedUntil(readers)
 }
 
 func (d *channelDriver) pollIP() ([][]byte, time.Duration) {

@@ -35,7 +35,10 @@ func (e *Engine) repeatAlarms(now Time, items []Item) {
 	}
 }
 
-// Rekeyed says that a secret has just passed between this node and a neighbour on a packet radio.
+// Uncovered lists the neighbours that this node reaches by no faster path.
+func (e *Engine) Uncovered() []Name { return e.near.names(uncovered) }
+
+// Rekeyed says that this node and a neighbour on a packet radio have the same secret again.
 // The urgent messages of the last minute are sent again, and the next beacon comes sooner.
 func (e *Engine) Rekeyed(now Time, with Name) {
 	if n := e.near.get(with); n != nil && n.covered {

@@ -146,7 +146,14 @@ func (e *Endpoint) Recheck(now time.Duration) error {
 	for _, s := range e.sessions {
 		e.judge(now, s)
 	}
-	return e.reload(now)
+	former := e.keys
+	if err := e.reload(now); err != nil {
+		return err
+	}
+	if len(former) > 0 && former[0].mark != e.keys[0].mark {
+		e.expectRequests(now)
+	}
+	return nil
 }
 
 func (e *Endpoint) reload(now time.Duration) error {
@@ -511,6 +518,7 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 	case e.isOld(a.key):
 		e.offerNewer(now, a.key)
 	default:
+		e.caughtUp(s)
 		payloads = []Payload{{s.id.name(), a.at, a.body, a.signature == nil}}
 	}
 	return payloads, true

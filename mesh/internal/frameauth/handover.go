@@ -77,6 +77,7 @@ func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []
 func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, theirs mark) (err error) {
 	if theirs == e.keys[0].mark {
 		e.cancel(plan{kind: kindNewer, key: under})
+		e.caughtUp(s)
 	}
 	h := &e.handover
 	if slices.ContainsFunc(e.keys, func(k *groupKey) bool { return k.mark == theirs }) || !h.requests.Allow(now, 2*e.cfg.Window(), 1) || !s.asks.Allow(now, e.period(), 4) {
@@ -107,6 +108,9 @@ func (e *Endpoint) requestDelay() time.Duration {
 // repeatDelay is how long a plan waits for its answer. Among few packet radios no other hand-overs
 // delay a grant, so a lost fragment is asked for sooner. The last attempt still allows for a busy giver.
 func (e *Endpoint) repeatDelay(p plan) time.Duration {
+	if p.kind == kindNewer {
+		return e.cfg.Window() + e.jitter()/2
+	}
 	if e.quickHandover() && p.kind == kindRequest && p.repeats > 2 {
 		return e.cfg.Window() + e.jitter()/4 // until the first fragment; see awaitFragment
 	}

@@ -54,6 +54,9 @@ func (e *Endpoint) handOver(p plan) (frames [][]byte) {
 
 // onPacketHandover reverses handOver.
 func (e *Endpoint) onPacketHandover(now time.Duration, s *session, f frame) {
+	if f.kind == kindRequest {
+		e.onAnyRequest(now, s, f.key)
+	}
 	if len(f.body) < 4 || uint24(f.body[1:]) != e.Name() {
 		return
 	}

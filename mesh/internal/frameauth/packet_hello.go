@@ -14,7 +14,7 @@ import (
 type Packet struct {
 	Period func() time.Duration // in which the duty cycle earns a full frame
 	Met    func(name uint32)    // a session has been admitted
-	// Rekeyed reports that a secret has been given to a session, or taken from it.
+	// Rekeyed reports that a session has been given a secret, by this node or another, or has given one.
 	Rekeyed func(name uint32)
 	// These are those of mesh.PacketRadio.
 	Known func() map[identity.NodeID][]byte

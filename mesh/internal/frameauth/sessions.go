@@ -27,6 +27,7 @@ type session struct {
 	message  assembly
 	claim    [claimSize]byte
 	chain    assembly // on a packet radio
+	lag      lag      // the same
 	grant    grant    // the same
 
 	frames, grants, asks limit.Bucket
