@@ -37,6 +37,12 @@ func TestM18NotificationsOverHTTPS(t *testing.T) {
 	s.Must(s.Go("#/settings"))
 	s.Shows("#notifications button", "")
 	s.Must(s.AllowNotifications())
+	// Without a notification centre, Chromium closes an ordinary notification after some seconds. A phone keeps it.
+	rig.Eval[bool](s, `(() => {
+		const worker = ServiceWorkerRegistration.prototype, show = worker.showNotification;
+		worker.showNotification = function (title, options) { return show.call(this, title, { ...options, requireInteraction: true }); };
+		return true;
+	})()`)
 	s.Shows("#notifications", "Sender and text")
 	bob.Run("send", "alice", "seen")
 	s.Shows("#nav-badge", "1")
