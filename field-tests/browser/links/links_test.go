@@ -33,7 +33,7 @@ func (p phone) apply(change string) {
 func (p phone) scanAt(node rig.Person) {
 	p.TB.Helper()
 	p.Must(p.Open(node.PageURL()))
-	p.press("#login-more", "#login-config")
+	p.press("#login-config")
 }
 
 func policies(node rig.Person) string {

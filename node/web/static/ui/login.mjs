@@ -52,10 +52,10 @@ function build({ again, why, user }) {
         h('label', { class: 'check', for: 'login-show' }, show, h('span', t('login.show'))),
         error, submitButton,
         again ? null : h('p', { class: 'login-door' }, h('a', { id: 'login-invitation', class: 'button', href: '/c/#invitation' }, t('door.invitation'))),
+        h('p', { class: 'login-door' }, h('a', { id: 'login-config', class: 'button quiet', href: '/c/#config' }, t('door.config'))),
         h('details', h('summary', { id: 'login-more' }, t('login.more')),
           h('p', { class: 'login-door' }, button(t('login.link'), () => linking().then((m) => m.redeem(), () => replace(error, t('error.unreachable'))), { kind: 'quiet', id: 'login-link' })),
           h('p', { class: 'login-door' }, h('a', { id: 'login-door', class: 'button quiet', href: '/c/' }, t('door.code'))),
-          h('p', { class: 'login-door' }, h('a', { id: 'login-config', class: 'button quiet', href: '/c/#config' }, t('door.config'))),
           h('p', { class: 'quiet' }, t('login.intro'))))));
   return { el, name, password, error, submitButton, where };
 }
