@@ -161,7 +161,7 @@ func (d *channelDriver) receive(f heardFrame) {
 
 func (d *channelDriver) cover() {
 	d.covered = d.now()
-	d.engine.Cover(d.covered, d.packet.covered())
+	d.engine.Cover(d.covered, d.packet.covered(d.engine.CoverGrace()))
 }
 
 // transmit sends what is due, and returns when more may be.

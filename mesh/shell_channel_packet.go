@@ -152,11 +152,11 @@ func (h *packetHost) offers(large []broadcast.Key) (list []broadcast.Offer) {
 
 // covered returns a test for the neighbours that a link or an IP channel reaches. A path on
 // which an answer is overdue does not count.
-func (h *packetHost) covered() func(broadcast.Name) bool {
+func (h *packetHost) covered(grace time.Duration) func(broadcast.Name) bool {
 	faster := h.shell.answeringOverIP()
 	h.shell.look(func(m *Machine, now Time) {
 		for l := range m.links.Ready() {
-			if !l.Overdue(now) {
+			if !l.Overdue(now, grace) {
 				faster = append(faster, l.Peer.ID)
 			}
 		}

@@ -43,6 +43,15 @@ func (e *Engine) Cover(now Time, covered func(Name) bool) {
 // Withholds reports whether urgent messages depend on a faster path. Cover should then be called often.
 func (e *Engine) Withholds() bool { return len(e.withheld) > 0 }
 
+// CoverGrace is how late an answer on a faster path may be before that path counts as failed. It is
+// short while an urgent message depends on the path and a needless frame costs little.
+func (e *Engine) CoverGrace() time.Duration {
+	if e.Withholds() && e.budget.cheap() {
+		return 400 * time.Millisecond
+	}
+	return 1500 * time.Millisecond
+}
+
 func uncovered(n *neighbour) bool { return !n.covered }
 
 // weighCover takes an item that is new here. An urgent message that came over this radio shows

@@ -6,9 +6,9 @@ import (
 	"outrider/mesh/internal/step"
 )
 
-// Overdue reports whether the neighbour should have credited a frame by now. Such a link may be
+// Overdue reports whether the neighbour should have credited a frame grace ago. Such a link may be
 // dead, but it is closed only after Timing.Stall, which is too late for urgent messages.
-func (l *Link) Overdue(now step.Time) bool {
+func (l *Link) Overdue(now step.Time, grace time.Duration) bool {
 	transmission := time.Duration(l.inflight) * time.Second / time.Duration(max(l.rate, MinRate))
-	return l.inflight > 0 && now >= l.progress.Add(1500*time.Millisecond+l.Timing.Credit+2*(l.rtt+transmission))
+	return l.inflight > 0 && now >= l.progress.Add(grace+l.Timing.Credit+2*(l.rtt+transmission))
 }
