@@ -12,6 +12,9 @@ const (
 	withholdFor = 30 * time.Second
 	// exposeFor is how long a faster path counts as failed after this radio has beaten it.
 	exposeFor = time.Minute
+
+	shortGrace = 400 * time.Millisecond
+	longGrace  = 1500 * time.Millisecond
 )
 
 // A withheld is an urgent message that a packet radio did not send to its covered neighbours.
@@ -28,12 +31,13 @@ func (e *Engine) Cover(now Time, covered func(Name) bool) {
 		was := n.covered
 		n.covered = now >= n.exposed && covered(n.name)
 		if was && !n.covered { // that way may have lost its last bundles
+			n.exposed = max(n.exposed, now+longGrace) // the grace may grow again
 			e.active = now
 			e.hasten(now)
 		}
 	}
 	nobody := len(e.near.all) > 0 && len(e.near.names(uncovered)) == 0
-	e.out.served(func(j *job) bool { return !j.requested }, func(name Name) bool {
+	e.out.served(func(j *job) bool { return !j.requested && !(j.Confirm && e.hurries(j)) }, func(name Name) bool {
 		n := e.near.get(name)
 		return nobody || n != nil && n.covered
 	})
@@ -47,9 +51,9 @@ func (e *Engine) Withholds() bool { return len(e.withheld) > 0 }
 // short while an urgent message depends on the path and a needless frame costs little.
 func (e *Engine) CoverGrace() time.Duration {
 	if e.Withholds() && e.budget.cheap() {
-		return 400 * time.Millisecond
+		return shortGrace
 	}
-	return 1500 * time.Millisecond
+	return longGrace
 }
 
 func uncovered(n *neighbour) bool { return !n.covered }

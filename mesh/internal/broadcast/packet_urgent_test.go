@@ -41,3 +41,12 @@ func TestRepeatedSymbolsOfAnotherHolderCountOnce(t *testing.T) {
 		t.Error("the job is due, want it to wait for the other holder")
 	}
 }
+
+func TestAnUrgentMessageStaysQueuedIfAFasterPathSeemsToReturn(t *testing.T) {
+	s, j, _ := urgentJob(t, textSize)
+	j.Confirm = true
+	s.Cover(s.w.now, func(Name) bool { return true })
+	if s.out.find(j.Key) == nil {
+		t.Error("the job is gone, and nothing would queue it again")
+	}
+}

@@ -33,6 +33,8 @@ const (
 	// giverFirst is how much longer the recipient's node waits than the author's, so that
 	// the author decides when to fall back.
 	giverFirst = 2 * time.Second
+	// urgentShare divides the first wait of an urgent message, whose reader may just have left the link.
+	urgentShare = 4
 )
 
 // A direct is an unfinished direct delivery.
@@ -114,6 +116,9 @@ func (rt *Router) SendDirect(slot uint32, file *blob.Descriptor, nodes []identit
 			wait = farWait
 		}
 		d.ends = append(d.ends, directEnd{node: id})
+	}
+	if e.Precedence >= bundle.Immediate && file == nil {
+		wait /= urgentShare
 	}
 	if !e.Is(index.FlagArchive) || rt.reachesArchive(e, d) {
 		rt.beginDirect(d, wait)
