@@ -107,7 +107,7 @@ func TestCopiedHistoryHonoursBurnExpiryAndPolicy(t *testing.T) {
 func TestRecallsReachCopiedHistory(t *testing.T) {
 	group(t, 3, "BC", func(t *testing.T, q *squad) {
 		a, b, c := q.one("A"), q.one("B"), q.one("C")
-		direct, inRoom, early, own := a.text(b.user, "x direct"), q.says("A", "x room"), q.says("A", "x early"), q.says("B", "x own")
+		direct, inRoom, early, own := a.text(b.user, "taken back direct"), q.says("A", "taken back room"), q.says("A", "taken back early"), q.says("B", "taken back own")
 		q.says("A", "kept")
 		q.settle()
 		second := q.another(b.user)
@@ -117,7 +117,7 @@ func TestRecallsReachCopiedHistory(t *testing.T) {
 			q.settle()
 		}
 		im := b.copyTo(second, true, func(batch []byte) {
-			if bytes.Contains(batch, []byte("x early")) {
+			if bytes.Contains(batch, []byte("taken back early")) {
 				recall(a, early)
 			}
 		})
@@ -149,7 +149,7 @@ func TestRecallsReachCopiedHistory(t *testing.T) {
 		b.node.svc.Lock(b.user.id)
 		recall(a, direct)
 		recall(a, inRoom)
-		wantShredded(t, "x ", second)
+		wantShredded(t, "taken back ", second)
 	})
 }
 
