@@ -150,7 +150,6 @@ func twoCards(t *testing.T, dir string) {
 
 // useEquipment makes the requests of the screen This node that need a device or the root helper.
 func (c card) useEquipment() {
-	c.run("echo " + adminPassword + " | outrider policy set leaders --member alice --may-operate on --admin-password-file -")
 	var session struct{ Token string }
 	api := " https://" + c.address + ":7443/v1/"
 	c.must(json.Unmarshal([]byte(c.run(fmt.Sprintf(`%s --json '{"user":"alice","password":%q}' %ssession`, phone, userPassword, api))), &session))
