@@ -54,7 +54,7 @@ func TestThePageKnowsEachWarning(t *testing.T) {
 			}
 		}
 	}
-	const others = 1 // the title
+	const others = 2 // the titles for warnings and for notes
 	if n := strings.Count(words, "\n  'warn."); n != 2*len(knownWarnings)+others {
 		t.Errorf("the page has %d words about warnings for %d warnings", n, len(knownWarnings))
 	}
