@@ -11,6 +11,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -191,6 +192,10 @@ func (h Hotspot) valid() bool {
 	return ssidForm.MatchString(h.SSID) && passwordForm.MatchString(h.Password) && h.SSID == strings.TrimSpace(h.SSID) && h.Password == strings.TrimSpace(h.Password)
 }
 
+// channel spreads hotspots over the channels 1, 6 and 11, which every country allows. NetworkManager's
+// own choice includes 13, where an adapter that knows no country cannot start an access point.
+func (h Hotspot) channel() uint32 { return 1 + 5*(crc32.ChecksumIEEE([]byte(h.SSID))%3) }
+
 func (h Hotspot) profile() string {
 	return fmt.Sprintf(`[connection]
 id=%s
@@ -203,6 +208,7 @@ autoconnect-priority=100
 [wifi]
 mode=ap
 band=bg
+channel=%d
 ssid=%s
 
 [wifi-security]
@@ -218,7 +224,7 @@ address1=%s/24
 
 [ipv6]
 method=ignore
-`, profileName, profileUUID, h.Interface, h.On, h.SSID, h.Password, h.Address)
+`, profileName, profileUUID, h.Interface, h.On, h.channel(), h.SSID, h.Password, h.Address)
 }
 
 func parseProfile(text string) Hotspot {
