@@ -432,6 +432,7 @@ func TestGermanPage(t *testing.T) {
 	st := newStage(t, PageOptions{Lang: "de-DE"})
 	fillWorld(st.s)
 	st.must(st.Open(st.s.URL()))
+	st.must(st.Click("#login-more"))
 	st.must(st.WaitText("Ihr Passwort öffnet Ihre Schlüssel"))
 	if err := st.Login(account, "falsch"); err == nil || !strings.Contains(err.Error(), "Name oder Passwort ist falsch") {
 		t.Errorf("error %v", err)

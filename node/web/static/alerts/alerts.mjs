@@ -157,11 +157,21 @@ function signalAlerts(list) {
   if (alert || call) signalOnce(alert?.level ?? 'CALL');
   const rings = calls.some((c) => Date.now() - (firstSignalled.get(c.id) ?? 0) < RING_MS);
   repeat(rings ? 'CALL' : list.find((a) => !isSilenced(a))?.level);
-  if (complete() && state.conversations) withdraw((tag) => tag === WATCH_TAG || tag.startsWith(OBLIGATION_TAG) || activeKeys.has(tag) || Boolean(state.conversations?.some((c) => c.id === tag && c.unread > 0)));
+  if (complete() && state.conversations) withdraw((tag) => tag === WATCH_TAG || tag.startsWith(OBLIGATION_TAG) || activeKeys.has(tag) || awaitsReading(tag));
   const alarm = list.length ? describe(list[0]).what : rings ? t('alert.call') : '';
   if (alarm === (state.alarm ?? '')) return;
   state.alarm = alarm;
   changed('alarm');
+}
+
+/**
+ * Reports whether a chat's ordinary notification is still needed. The chat in front of the user
+ * needs none, even if an urgent message in it stays unread until it is tapped.
+ * @param {string} id
+ */
+function awaitsReading(id) {
+  const inView = state.open === id && !document.hidden && document.hasFocus();
+  return !inView && Boolean(state.conversations?.some((c) => c.id === id && c.unread > 0));
 }
 
 const BURST_MS = 1500; // as long as the longest signal
