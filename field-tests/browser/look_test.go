@@ -432,11 +432,11 @@ func TestGermanPage(t *testing.T) {
 	st := newStage(t, PageOptions{Lang: "de-DE"})
 	fillWorld(st.s)
 	st.must(st.Open(st.s.URL()))
-	st.must(st.Click("#login-more"))
-	st.must(st.WaitText("Ihr Passwort öffnet Ihre Schlüssel"))
+	st.must(st.WaitText("Ich habe eine Einladung"))
 	if err := st.Login(account, "falsch"); err == nil || !strings.Contains(err.Error(), "Name oder Passwort ist falsch") {
 		t.Errorf("error %v", err)
 	}
+	st.must(st.WaitText("Ihr Passwort öffnet Ihre Schlüssel"))
 	st.must(st.Login(account, password))
 	st.must(st.WaitText("1 Nachricht hängt fest"))
 	st.must(st.WaitText("In Kontakt mit 2 Knoten"))
