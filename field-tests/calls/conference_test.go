@@ -355,3 +355,28 @@ func TestC02Broadcast(t *testing.T) {
 	alice.calm()
 	bob.calm()
 }
+
+func TestABroadcastEndsIfItsRecordOvertakesTheSpeakersDeparture(t *testing.T) {
+	const holdPolls = `{ const real = fetch;
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			if (/seats.*after=/.test(url)) await window.held?.promise;
+			return response;
+		};
+	}`
+	url := home(t)
+	alice := sitDown(t, 0, url, "alice", desk)
+	bob := sitDown(t, 1, url, "bob", browser.PageOptions{Script: holdPolls})
+	alice.makeRoom("Briefing", "bob")
+	alice.openRoom("Briefing")
+	alice.press("#conference-start", "#conference-broadcast")
+	bob.press("#conference-accept")
+	bob.hears("alice")
+	bob.do(`(async () => {
+		window.held = Promise.withResolvers();
+		` + call("../model.mjs") + `.listen((type, m) => { if (m?.call?.status === 'completed') held.resolve(); });
+		return true;
+	})()`)
+	alice.press("#conference-leave")
+	bob.must(bob.WaitText("The conference is over"))
+}

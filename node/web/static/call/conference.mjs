@@ -23,7 +23,7 @@ const NOTE_MS = 8000;
 
 /**
  * The conference that this page is in.
- * @type {{seat: Seat, stage: Stage | null, timer: number} | null}
+ * @type {{seat: Seat, stage: Stage | null, timer: number, endAnnounced?: boolean} | null}
  */
 let active = null;
 let starting = false;
@@ -38,9 +38,10 @@ on('session', () => {
   active?.seat.end('left');
   bar.remove();
 });
-listen((type, m) => { // a listen-only participant leaves once the last speaker has gone
-  const seat = active?.seat;
-  if (type === 'message' && seat && !seat.speaks && m.call?.id === seat.invitation.call.id && m.call.status !== 'starting' && ![...seat.people.values()].some((p) => p.speaks)) seat.leave('ended');
+listen((type, m) => {
+  if (type !== 'message' || !active || m.call?.id !== active.seat.invitation.call.id || m.call.status === 'starting') return;
+  active.endAnnounced = true;
+  onSeatChange(active.seat);
 });
 addEventListener('pagehide', () => active?.seat.leave());
 document.addEventListener('visibilitychange', () => syncVisibility());
@@ -88,7 +89,7 @@ export async function join(m, video) {
   }
   if (active) announce(t('error.in_call'));
   if (active || reportUnsupported()) return;
-  const seat = new Seat(m, state.me?.id ?? '', () => paint(seat));
+  const seat = new Seat(m, state.me?.id ?? '', () => onSeatChange(seat));
   active = { seat, stage: null, timer: setInterval(syncVisibility, 1000) };
   clearTimeout(noteTimer);
   openStage();
@@ -155,6 +156,17 @@ function showBar(kind, words, ...buttons) {
   replace(bar, h('p', { class: 'call-words' }, icon('call'), h('span', words)), h('div', { class: 'call-actions' }, buttons));
   if (!bar.isConnected) document.getElementById('call')?.after(bar);
   if (focus) document.getElementById(focus)?.focus();
+}
+
+/**
+ * A listen-only participant leaves once the end is announced in the chat and the last speaker has
+ * gone. The two arrive by different connections, in either order.
+ * @param {Seat} seat
+ */
+function onSeatChange(seat) {
+  const deserted = !seat.speaks && ![...seat.people.values()].some((p) => p.speaks);
+  if (active?.endAnnounced && deserted && !seat.over) seat.leave('ended');
+  else paint(seat);
 }
 
 /** @param {Seat} seat */
