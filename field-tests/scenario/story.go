@@ -193,7 +193,7 @@ func (s *Story) outbound(ctx context.Context) error {
 		if err := s.keysAtBravo(ctx); err != nil {
 			return err
 		}
-		if _, err := s.awaitDoneOrIdle(ctx, s.CharlieID, func() (bool, error) { return false, nil }); err != nil {
+		if _, err := s.awaitDoneOrIdle(ctx, s.CharlieID, time.Second, func() (bool, error) { return false, nil }); err != nil {
 			return err
 		}
 		if err := s.killDuringTransfer(ctx); err != nil {
@@ -273,7 +273,9 @@ func (s *Story) Ferry(ctx context.Context, first string, done func() (bool, erro
 				return err
 			}
 		}
-		ok, err := s.awaitDoneOrIdle(ctx, side, done)
+		// A TCP link that waits to retransmit looks idle, and can miss every one of many short contacts.
+		idle := time.Second * time.Duration(1+turn/4)
+		ok, err := s.awaitDoneOrIdle(ctx, side, idle, done)
 		if ok || err != nil {
 			return err
 		}
@@ -285,13 +287,13 @@ func (s *Story) Meet(ctx context.Context, node string, done func() (bool, error)
 	if err := s.Hears(ctx, node); err != nil {
 		return err
 	}
-	_, err := s.awaitDoneOrIdle(ctx, node, done)
+	_, err := s.awaitDoneOrIdle(ctx, node, time.Second, done)
 	return err
 }
 
 // awaitDoneOrIdle waits until done returns true, or until Bravo's link to side is up and has
-// carried nothing for a second. It reports whether done returned true.
-func (s *Story) awaitDoneOrIdle(ctx context.Context, side string, done func() (bool, error)) (bool, error) {
+// carried nothing for the time idle. It reports whether done returned true.
+func (s *Story) awaitDoneOrIdle(ctx context.Context, side string, idle time.Duration, done func() (bool, error)) (bool, error) {
 	var last uint64
 	still := time.Now()
 	var finished bool
@@ -315,7 +317,7 @@ func (s *Story) awaitDoneOrIdle(ctx context.Context, side string, done func() (b
 		if now != last || !up {
 			last, still = now, time.Now()
 		}
-		return time.Since(still) > time.Second, err
+		return time.Since(still) > idle, err
 	})
 	return finished, err
 }
