@@ -11,6 +11,7 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
+	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/home"
@@ -135,6 +136,29 @@ type blindClock time.Time
 
 func (c blindClock) Now() time.Time { return time.Time(c) }
 func (c blindClock) Trusted() bool  { return false }
+
+func TestJoiningWithoutATimeSourceRaisesNoWarning(t *testing.T) {
+	t.Parallel()
+	s, link := newSquad(t)
+	h := newHome(t)
+	if _, _, err := h.Join(t.Context(), joinRequest(link), blindClock(time.Now())); err != nil {
+		t.Fatal(err)
+	}
+	r := upWith(t, h, s.settings(), func(n *Node) {
+		n.clock = clocks.New(n.clock.Clock, func() bool { return false }, 20*time.Millisecond)
+	})
+	r.awaitLink(s.admin.home.ID(), true)
+	r.awaitWarning("join_unverified", true)
+	codes, err := r.warnings()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, w := range wire.Warned(codes, 0) {
+		if !w.Note {
+			t.Errorf("a node that only lacks a time source warns of %s", w.Code)
+		}
+	}
+}
 
 // TestJoinJudgedAgain: a link that an unset clock has accepted after its end
 // counts until the clock is right, then no more; a new link mends it.

@@ -15,7 +15,7 @@ import (
 func TestWarningsOfTheNode(t *testing.T) {
 	t.Parallel()
 	const unseen, marked = `document.querySelector('#nav-warn').hidden`, `!document.querySelector('#nav-warn').hidden`
-	st := in(t, PageOptions{}, func(s *fakeapi.Server) { s.Warn(fakeapi.Warning{Code: "clock_unconfirmed"}) })
+	st := in(t, PageOptions{}, func(s *fakeapi.Server) { s.Warn(fakeapi.Warning{Code: "clock_unconfirmed", Note: true}) })
 	st.must(st.Go("#/status"))
 	st.must(st.Wait("the warning", `document.querySelector('#warnings [data-code="clock_unconfirmed"]')?.innerText.includes('has confirmed the node’s clock')`))
 	if !eval[bool](st, unseen) {

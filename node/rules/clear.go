@@ -24,6 +24,12 @@ func (r *Rules) Clear(network identity.NetworkID, id envelope.ConversationID) bo
 	})
 }
 
+// allowsForwarding reports whether a group's policy lets anything leave the network. Such
+// options take effect only once the policy's dates have been checked by a confirmed clock.
+func allowsForwarding(g policy.Group) bool {
+	return len(g.Clear) > 0 || len(g.Switches.Bridges()) > 0 || g.Switches.TAKGateways != ""
+}
+
 // fillClear sets the rooms that may be forwarded unencrypted. A room that the policy no longer
 // names is dropped from the list.
 func fillClear(c *policy.Config, q NewConfig) (err error) {

@@ -420,6 +420,9 @@ func (r *Rules) Warnings(now time.Time) (codes []string) {
 		codes = append(codes, "policy_lost")
 	}
 	for _, g := range st.Groups {
+		if g.Unverified && allowsForwarding(g) {
+			codes = append(codes, "config_waits")
+		}
 		if len(g.Against) > 0 {
 			codes = append(codes, "config_conflict")
 		}

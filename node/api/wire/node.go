@@ -55,6 +55,7 @@ type Warning struct {
 	Hint    string `json:"hint"`
 	Bytes   uint64 `json:"bytes,omitempty"` // the space that is lacking
 	Name    string `json:"name,omitempty"`  // the user on whose node it is lacking
+	Note    bool   `json:"note,omitempty"`  // a normal state without NTP or GPS, which needs no action
 }
 
 // A Banner summarises the node's connectivity, for the web app's status line.

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +19,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"config_merged", "admins changed a group's policy concurrently; the changes were merged, and removals and stricter values won", "check it with outrider policy list, then confirm it with outrider policy set GROUP"},
 	{"config_past_date", "a security group's active policy has expired", "it stays in force; ask the admin for a newer one (outrider policy list)"},
 	{"config_unverified", "a policy was applied while the clock was not confirmed; its dates are judged again when it is", "connect GPS or NTP"},
+	{"config_waits", "a policy allows forwarding out of the network, but that stays off until this node's clock is confirmed", "check the clock, then confirm today's date (outrider clock confirm)"},
 	{"device_ends", "a user's device certificate expires within 30 days", "the user logs in on this node once"},
 	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount), then restart the node; outrider doctor tells more"},
 	{"disk_full", "the disk of this node is nearly full: what is here can be read, but new messages and files are refused", "free space on the disk; the node resumes automatically"},
@@ -44,6 +46,9 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"user_expired", "the certificate of a user of this node has expired", expiredHint},
 }
 
+// noteCodes lists the states that are normal on a node without NTP or GPS.
+var noteCodes = []string{"age_uncertain", "clock_unconfirmed", "config_unverified", "join_unverified"}
+
 // Warned returns the warnings with the given codes, and skips unknown codes. For "disk_full",
 // missingBytes is how much space must be freed.
 func Warned(codes []string, missingBytes uint64) []Warning {
@@ -53,7 +58,7 @@ func Warned(codes []string, missingBytes uint64) []Warning {
 			if c != w.Code {
 				continue
 			}
-			v := Warning{Code: w.Code, Message: w.Message, Hint: w.Hint}
+			v := Warning{Code: w.Code, Message: w.Message, Hint: w.Hint, Note: slices.Contains(noteCodes, c)}
 			if c == "disk_full" && missingBytes > 0 {
 				v.Bytes = missingBytes
 				v.Hint = fmt.Sprintf("free %d MB on the disk; the node resumes automatically", (missingBytes+999_999)/1_000_000)

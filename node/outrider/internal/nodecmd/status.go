@@ -56,7 +56,7 @@ func showStatus(a *cli.App, s wire.Status) {
 	}
 	for _, w := range s.Warnings {
 		label := "warning"
-		if w.Code == "clock_unconfirmed" || w.Code == "age_uncertain" { // normal without NTP or GPS
+		if w.Note {
 			label = "note"
 		}
 		a.Printf("%-8s %s\n         %s\n", label, cli.Clean(w.Message), cli.Clean(w.Hint))

@@ -11,6 +11,7 @@ const handbook = (/** @type {string} */ page) => ({ href: `/handbook/${page}`, l
 const REMEDIES = new Map(Object.entries({
   clock_behind: thisNode,
   clock_disputed: thisNode,
+  config_waits: thisNode,
   node_expired: thisNode,
   user_expired: thisNode,
   config_merged: admin('groups'),

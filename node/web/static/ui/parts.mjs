@@ -292,10 +292,8 @@ export const callModules = onDemand('../call/call.mjs');
 export const conferenceRows = onDemand('../call/rows.mjs');
 export const screenModules = onDemand('../screens/screens.mjs');
 
-export const QUIET = ['age_uncertain', 'clock_unconfirmed']; // warnings that many nodes have for ever, and nobody loses by
-
 /** Whether the node warns of something that somebody has to look at. */
-export const warned = () => Array.isArray(state.status?.warnings) && state.status.warnings.some((w) => !QUIET.includes(w.code));
+export const warned = () => Array.isArray(state.status?.warnings) && state.status.warnings.some((w) => !w.note);
 
 /** A count as a badge has room for it. */
 export const badgeText = (n) => (n > 999 ? `${number(999)}+` : number(n));

@@ -44,7 +44,8 @@ function configRow(c) {
   return h('div', { class: 'policy-group' },
     h('p', { class: 'strong' }, c.group === 'default' ? t('policy.default') : t('policy.group', { group: label(c.group) })),
     h('p', { class: 'quiet' }, facts.join(' · ')),
-    warn(c.conflict, 'policy.conflict'), warn(c.seen > c.sequence, 'policy.behind', { n: c.seen }), warn(c.unverified, 'policy.unverified'), warn(c.later, 'policy.later'));
+    warn(c.conflict, 'policy.conflict'), warn(c.seen > c.sequence, 'policy.behind', { n: c.seen }), warn(c.later, 'policy.later'),
+    c.unverified ? h('p', { class: 'quiet' }, t('policy.unverified')) : null);
 }
 
 const warn = (on, key, values) => (on ? h('p', { class: 'notice' }, icon('warn'), h('span', t(key, values))) : null);

@@ -5,7 +5,7 @@ import * as text from '../lib/text.mjs';
 import { ago, has, now, number, span, t } from '../lib/i18n.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
-import { QUIET, aged, bytes, facts, percent, percentText, progress } from './parts.mjs';
+import { aged, bytes, facts, percent, percentText, progress } from './parts.mjs';
 import { headBelowMore } from '../screens/more.mjs';
 import { remedyLink } from '../screens/remedies.mjs';
 
@@ -54,7 +54,7 @@ function content(s) {
 /** What the node warns of: our words for codes we know, else the node's. */
 function warnings(list) {
   if (!Array.isArray(list) || list.length === 0) return null;
-  const loud = (w) => !QUIET.includes(w.code);
+  const loud = (w) => !w.note;
   const say = (key, said, w) => (has(key) ? t(key, { size: bytes(w.bytes), name: text.label(w.name, 64) }) : text.label(text.withoutCommands(said), 300));
   return h('section', { class: 'card warnings', id: 'warnings' }, h('h2', t(list.some(loud) ? 'warn.title' : 'warn.notes')), h('ul', list.map((w) => h('li', { class: loud(w) && 'notice', 'data-code': text.label(w.code, 40) }, loud(w) && icon('warn'),
     h('div', h('p', say(`warn.${w.code}`, w.message, w)), h('p', { class: 'quiet' }, say(`warn.${w.code}.todo`, w.hint, w), w.code === 'page_shared' ? [' ', h('a', { href: '/install/' }, `${location.origin}/install/`)] : null), remedyLink(w.code))))));

@@ -294,6 +294,8 @@ export default {
   'warn.config_past_date.todo': 'It stays in force. Ask an admin for a newer one.',
   'warn.config_unverified': 'A policy was applied while the clock was not confirmed.',
   'warn.config_unverified.todo': 'Connect GPS or NTP; its dates are then judged again.',
+  'warn.config_waits': 'A policy allows forwarding out of the network, but that stays off until the node’s clock is confirmed.',
+  'warn.config_waits.todo': 'Check and confirm the node’s clock under “This node”.',
   'warn.device_ends': 'The certificate of a user’s device expires within 30 days.',
   'warn.device_ends.todo': 'Logging in on this node once renews it.',
   'warn.disk_failing': 'This node cannot write to its disk. No message can be sent, received or marked here.',
