@@ -35,6 +35,12 @@ type channelDriver struct {
 	err               error
 }
 
+// A fanoutMedium is a Medium that may send a copy of each frame to each neighbour.
+type fanoutMedium interface {
+	// Fanout returns the number of copies and the rate of one path, or zeros if frames are broadcast.
+	Fanout() (copies int, pathBps uint64)
+}
+
 func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDriver {
 	if c.RateBps == 0 {
 		c.RateBps = assumedRate
@@ -171,6 +177,10 @@ func (d *channelDriver) transmit() time.Duration {
 	}
 	if d.engine.Withholds() && d.now() >= d.covered+coverPeriod {
 		d.cover()
+	}
+	if m, ok := d.medium.(fanoutMedium); ok {
+		copies, pathBps := m.Fanout()
+		d.engine.SetFanout(copies, int64(pathBps/8))
 	}
 	poll := d.pollIP
 	if d.packet != nil {

@@ -118,6 +118,20 @@ func (e *Engine) dropStrayRate(now Time) {
 	}
 }
 
+// SetFanout takes how many copies of each frame the medium sends, and the rate that it has measured
+// for one copy, in bytes per second. More copies lower the channel's rate at once. Samples would
+// show that late, since a radio with a short queue drops the excess instead of delaying it.
+func (e *Engine) SetFanout(copies int, pathRate int64) {
+	m := &e.meter
+	if copies > m.copies {
+		rate := max(m.rate*int64(m.copies), pathRate) / int64(copies)
+		if rate < m.rate {
+			m.adopt(rate)
+		}
+	}
+	m.copies = copies
+}
+
 // probePeriod is the time without a sample after which a node sends a packet pair.
 func (e *Engine) probePeriod() time.Duration { return max(30*time.Second, 150*e.timing().frame) }
 

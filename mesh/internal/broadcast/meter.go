@@ -22,6 +22,7 @@ type meter struct {
 	largest  int                          // frame that the medium carries
 	known    func(size int) time.Duration // the airtime, if the modem tells it
 	window   time.Duration                // over which the load is taken
+	copies   int                          // that the medium sends of each frame; 0 if it broadcasts
 	rate     int64
 	samples  [7]int64 // the latest first
 	fresh    int      // samples since the last long pause

@@ -158,6 +158,18 @@ func (c *Channel) spaced(d datagram) time.Time {
 	return c.spacer.next(d, c.estimate())
 }
 
+// Fanout returns how many copies of a frame a routed channel sends, and the rate of one path in bit/s.
+// For other channels it returns zeros.
+func (c *Channel) Fanout() (copies int, pathBps uint64) {
+	s := c.station
+	if !s.routed() {
+		return 0, 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.fanout.members), s.paths.rate
+}
+
 // estimate needs the station's lock.
 func (c *Channel) estimate() routedEstimate {
 	s := c.station
