@@ -59,6 +59,8 @@ func TestFlashTriesOtherPaths(t *testing.T) {
 			u.play(f)
 		}
 		u.serial(true)
+		u.exchange("both radios work", "flash", flashWithin, 0, oddNode) // or the last fault's doubt would skip the failover
+		u.awaitHealth("plugging in")
 		u.ip.Block(func(int, int, netip.Addr) bool { return true })
 		u.exchange("the IP radio carries nothing", "flash", flashWithin, 0) // two would collide on the serial radios
 	})
@@ -110,8 +112,12 @@ func (u *fallbackUnit) serial(plugged bool) {
 		}
 	}
 	for _, b := range u.boards {
-		if plugged && !u.await(5*time.Second, func() bool { return u.status(b).Radios[0].Neighbours == fallbackNodes-1 }) {
-			u.t.Fatalf("%s has the radio %+v, want all as neighbours", b.name, u.status(b).Radios[0])
+		ready := func() bool {
+			radio := u.status(b).Radios[0]
+			return radio.State == "ready" && radio.Neighbours == fallbackNodes-1
+		}
+		if plugged && !u.await(5*time.Second, ready) {
+			u.t.Fatalf("%s has the radio %+v, want it ready with all as neighbours", b.name, u.status(b).Radios[0])
 		}
 	}
 }

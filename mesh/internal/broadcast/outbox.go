@@ -28,6 +28,7 @@ type job struct {
 
 	requeued  bool // after a reset, so it may have been sent before
 	requested bool
+	overdue   bool // this node's urgent message, which has waited for a faster path in vain
 	deferred  bool // it has waited for another holder's symbols
 	begun     bool // some of its symbols have gone
 	sent      int  // copies that have gone since it was pushed or requested

@@ -87,8 +87,9 @@ func (e *Engine) release(now Time, w withheld) bool {
 	}
 	t := e.timing()
 	j := &job{Item: it, targets: targets, since: now, due: now + e.within(t.window), copies: 2}
-	if it.Own && e.budget.cheap() { // two authors may collide, but they repeat soon
+	if it.Own { // two authors may collide, but they repeat soon
 		j.due = now + e.within(t.slot/4)
+		j.overdue = true
 	}
 	if queued := e.out.find(w.key); queued != nil {
 		j.targets = append(j.targets, queued.targets...)

@@ -115,6 +115,9 @@ func (e *Engine) repeatGap(j *job) time.Duration {
 	if e.hurries(j) && j.asker == 0 && j.sent == 0 {
 		return 3*t.slot + e.within(t.slot) // only the first hearer's turn
 	}
+	if j.overdue && j.sent == 0 {
+		return 2*t.slot + e.within(t.window) // the spread separates authors who lost the same path
+	}
 	gap := t.rtt + e.within(t.window)
 	if j.Queue != Urgent {
 		gap += t.busy

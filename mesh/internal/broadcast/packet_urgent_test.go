@@ -50,3 +50,23 @@ func TestAnUrgentMessageStaysQueuedIfAFasterPathSeemsToReturn(t *testing.T) {
 		t.Error("the job is gone, and nothing would queue it again")
 	}
 }
+
+func TestALostFirstCopyIsRepeatedSoonAfterAFailover(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newBand(t, band{nodes: 5, lora: air.LongFast, duty: 1000}, seed)
+		w.run(30 * time.Minute)
+		for _, s := range w.all {
+			s.Cover(w.now, func(Name) bool { return true })
+		}
+		author := w.all[0]
+		key, timers := author.writeFlash(textSize), author.timing()
+		w.run(5 * time.Second)
+		w.apart = func(int, int) bool { return true }
+		author.Cover(w.now, func(Name) bool { return false })
+		author.poll()
+		w.run(3*timers.slot + timers.window + timers.frame) // a beacon may be ahead of a copy
+		if j := author.out.find(key); j == nil || j.sent < 2 {
+			t.Errorf("seed %d: job %+v, want two copies sent", seed, j)
+		}
+	}
+}
