@@ -2,6 +2,7 @@ package browser
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"image"
 	"image/png"
@@ -487,19 +488,22 @@ func firstLoad(t *testing.T, lang string) {
 	st.must(st.Wait("all modules", `document.readyState === 'complete' && document.querySelector('#login-submit')`))
 	var total int64
 	var kinds []string
-	wait.Until(t, "the sizes", func() bool {
+	wait.NoError(t, "the sizes", func() error {
 		total, kinds = 0, nil
 		for _, r := range st.Requests() {
 			if strings.Contains(r.URL, "/v1/") {
 				continue
 			}
 			if r.Bytes == 0 {
-				return false
+				return fmt.Errorf("no bytes for %+v", r)
 			}
 			total += r.Bytes
 			kinds = append(kinds, fmt.Sprintf("%s %d", r.URL[strings.LastIndex(r.URL, "/"):], r.Bytes))
 		}
-		return total > 0
+		if total == 0 {
+			return errors.New("no request")
+		}
+		return nil
 	})
 	t.Logf("first load: %d bytes in %d requests", total, len(kinds))
 	if total > limit {

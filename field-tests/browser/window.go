@@ -76,7 +76,7 @@ func (w *window) release(p *Page) {
 	w.browser.free = append(w.browser.free, w)
 }
 
-// clear loads an empty document and deletes the storage, cookies and history.
+// clear loads an empty document and deletes the storage, cookies, cache and history.
 func (p *Page) clear() error {
 	if _, err := p.navigate("about:blank"); err != nil {
 		return err
@@ -84,5 +84,6 @@ func (p *Page) clear() error {
 	return chromedp.Do(p.ctx,
 		do(storage.ClearDataForOrigin, storage.ClearDataForOriginParams{Origin: p.origin, StorageTypes: "all"}),
 		do(network.ClearBrowserCookies, cdp.Empty{}),
+		do(network.ClearBrowserCache, cdp.Empty{}),
 		do(page.ResetNavigationHistory, cdp.Empty{}))
 }
