@@ -181,6 +181,22 @@ func (fs *Files) BlobEvent(root blob.Root, complete bool) {
 	}
 }
 
+// ResumeChecks verifies the received files whose verification a logout or crash has prevented.
+// Redelivered blob bundles are not enough for that: if several rows have one blob, the first row to
+// be verified can acknowledge another's bundle. It calls yield before each row, which may release the lock.
+func (fs *Files) ResumeChecks(yield func()) {
+	for _, id := range fs.pins.All() {
+		yield()
+		if fs.hist.Closed() {
+			return
+		}
+		r, err := fs.hist.Get(id) // fails for another user's row
+		if err == nil && r.File != nil && !r.File.Done && !r.File.Bad && fs.whole(r.File.Root) {
+			fs.CheckFile(id)
+		}
+	}
+}
+
 // CheckFile reads a file that is complete from end to end, beside the loop,
 // before anybody is told that it has arrived.
 func (fs *Files) CheckFile(id chat.MessageID) {

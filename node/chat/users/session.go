@@ -164,12 +164,13 @@ func (s *Session) resume(ctx context.Context) {
 	s.banner.refresh()
 }
 
-// catchUp continues the work that the last logout or crash interrupted. It sends queued messages
-// and updates their delivery states.
+// catchUp continues the work that the last logout or crash interrupted. It sends queued messages,
+// updates their delivery states, and verifies received files.
 func (s *Session) catchUp(ctx context.Context) {
 	s.ifUnlocked(func() {
 		s.resumeOutgoing(ctx, true)
 		s.runYielding(ctx, s.parts.Shares.TellEnds, s.parts.Inbox.Free) // the policy may have changed meanwhile
+		s.parts.Files.ResumeChecks(s.yielder(ctx))
 	})
 }
 
