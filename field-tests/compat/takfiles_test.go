@@ -38,8 +38,10 @@ func getsTAKPackages(t *testing.T, was, is string) {
 	if was == Old(t) {
 		return
 	}
-	listed, want := upload("public")
+	// Connecting restarts the node. Releases 2 and 3 can leave a file unverified if they stop while
+	// it arrives (node/COMPATIBILITY.md), so the upload comes second.
 	old := p.bob.connectsTAK(t, ctx)
+	listed, want := upload("public")
 	must(t, scenario.Poll(ctx, "the server's package at the release", func() (bool, error) {
 		got, err := old.Marti(ctx, "GET", "sync/content?hash="+listed.Hash, nil)
 		return bytes.Equal(got, want), err
