@@ -92,14 +92,14 @@ func BootPC(ctx context.Context, dir, deb string) (*PC, error) {
 // BootCard boots the file "disk" in dir, an image made from [Stock]. QEMU loads the kernel
 // itself. The PC's Ethernet port leads to cable, one end of a socket pair, and nowhere else.
 func BootCard(ctx context.Context, dir string, cable *os.File) (*PC, error) {
-	return bootDisk(ctx, dir, "/dev/vda2", cable)
+	return bootDisk(ctx, dir, "/dev/vda2", cable, "-rtc", "base=2020-01-01") // as without a clock battery
 }
 
 // emulated holds kernel options for an emulated processor. With random addresses, QEMU would
 // translate the shared libraries again for every process.
 const emulated = "norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 nowatchdog"
 
-func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File) (_ *PC, err error) {
+func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File, options ...string) (_ *PC, err error) {
 	lower, err := pcRoot(ctx)
 	if err != nil {
 		return nil, err
@@ -111,6 +111,7 @@ func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File) (_ *P
 		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
 		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
 		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")
+	p.qemu.Args = append(p.qemu.Args, options...)
 	if cable != nil {
 		mac := fmt.Sprintf("52:54:00:%02x:%02x:%02x", rand.N(256), rand.N(256), rand.N(256))
 		p.qemu.ExtraFiles = []*os.File{cable}

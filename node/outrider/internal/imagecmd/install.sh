@@ -59,6 +59,7 @@ systemctl enable NetworkManager.service outrider.service outrider-setup.service 
 # It would hold up the boot until somebody answers on the console.
 systemctl mask systemd-firstboot.service
 touch "$boot/outrider-hotspot.txt"
+date +%s >/etc/outrider-image-date # for setup-hook
 if [ -n "$COUNTRY" ]; then
 	echo "options cfg80211 ieee80211_regdom=$COUNTRY" | write /etc/modprobe.d/outrider-wifi.conf
 	[ -e /lib/firmware/regulatory.db ] ||
