@@ -18,6 +18,9 @@ import (
 	"outrider/field-tests/install"
 )
 
+// shelfTime is how long after the making of the image its cards are set up.
+const shelfTime = 200 * 24 * time.Hour
+
 // A card is a PC that has booted a copy of the image.
 type card struct {
 	socket
@@ -99,6 +102,14 @@ func (c card) checkConnectivity() {
 	}
 }
 
+// setClock checks that the card has started at its image's date, and then gives it the phone's time.
+func (c card) setClock(now time.Time) {
+	c.Helper()
+	c.run(fmt.Sprintf("date; test $(date +%%s) -ge %d", time.Now().Add(-24*time.Hour).Unix()))
+	c.run(fmt.Sprintf(`%s --json '{"code":%q,"now":%q}' https://%s:7443/v1/setup/clock`, phone, c.label("Device code:"), now.Format(time.RFC3339), c.address))
+	c.run(fmt.Sprintf("date; test $(date +%%s) -ge %d", now.Unix()))
+}
+
 // setUp posts a plan from the phone, and returns the node's id.
 func (c card) setUp(fields string) string {
 	c.Helper()
@@ -132,6 +143,8 @@ func twoCards(t *testing.T, dir string) {
 		t.Errorf("the archivers after a first boot are %s, want disabled", got)
 	}
 
+	one.setClock(time.Now().Add(shelfTime))
+	two.setClock(time.Now().Add(shelfTime))
 	first := one.setUp(fmt.Sprintf(`"action":"create","network":"eagle","name":"alice","admin_password":%q`, adminPassword))
 	var invitation struct{ Link, Password string }
 	one.must(json.Unmarshal([]byte(one.run("echo "+adminPassword+" | outrider --json user add bob --admin-password-file -")), &invitation))
@@ -163,7 +176,7 @@ func (c card) useEquipment() {
 	c.run(fmt.Sprintf(`%s/radios --json '{"kind":"rnode","region":"eu868","port":%q}'`, request, state.Ports[0]))
 	c.await("ls -l /proc/[0-9]*/fd | grep /dev/ttyUSB0")
 
-	later := time.Now().Add(20 * time.Minute).UTC()
+	later := time.Now().Add(shelfTime + 20*time.Minute).UTC()
 	c.run(fmt.Sprintf(`%s/clock --json '{"now":%q,"password":%q}'`, request, later.Format(time.RFC3339), userPassword))
 	c.run(fmt.Sprintf("date; test $(date +%%s) -ge %d", later.Unix()))
 

@@ -121,6 +121,17 @@ func TestSetupWaitsForAWiFiAdapter(t *testing.T) {
 	})
 }
 
+// This machine shares the host's clock, so only TestImage sets it.
+func TestBoxedNodeHasTheHelperUntilRemoval(t *testing.T) {
+	b := newBench(t, "alpha")
+	m := b.machine("alpha")
+	b.install(m, "1.0.0")
+	b.awaitSetupPage("alpha")
+	b.run(m, "", "test", "-S", "/run/outrider-host.sock")
+	b.run(m, "", "dpkg", "--remove", "outrider")
+	b.fails(m, "test", "-e", "/run/outrider-host.sock")
+}
+
 // plugIntoNewNode empties the node and runs the drive's unit with a setup file from standard
 // input. These machines have no block devices, so a bind mount stands in for the drive.
 const plugIntoNewNode = `mkdir -p /run/drive/outrider-setup /opt/mock

@@ -22,6 +22,9 @@ import (
 	"outrider/node/chat"
 )
 
+// SocketVariable is the environment variable in which the package's services name the socket.
+const SocketVariable = "OUTRIDER_HOST_HELPER"
+
 // Limits, in bytes.
 const (
 	maxArgument = 128
@@ -43,6 +46,8 @@ func (s Socket) Available() bool {
 
 // SetClock sets the machine's clock, to the second.
 func (s Socket) SetClock(ctx context.Context, now time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
 	_, err := s.run(ctx, "clock", strconv.FormatInt(now.Round(time.Second).Unix(), 10), "")
 	return err
 }

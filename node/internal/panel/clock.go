@@ -50,6 +50,17 @@ func (c *Clock) view() wire.NodeClock {
 	return out
 }
 
+// CheckPhoneTime refuses a phone's time if it is implausible, or if NTP or GPS has synchronised the node.
+func CheckPhoneTime(now time.Time, synchronised bool) error {
+	switch {
+	case now.Year() < firstYear || now.Year() > lastYear:
+		return httpd.BadRequest("the year must be from %d to %d; check this device's clock", firstYear, lastYear)
+	case synchronised:
+		return conflict("the node takes its time from NTP or GPS", "check this device's clock")
+	}
+	return nil
+}
+
 // set takes the time that a phone showed when its request was received. Without the helper, it
 // can only confirm a clock that is nearly right.
 func (c *Clock) set(ctx context.Context, shown, received time.Time) error {
@@ -59,18 +70,14 @@ func (c *Clock) set(ctx context.Context, shown, received time.Time) error {
 		c.passed = floor
 	}
 	now := shown.Add(time.Since(received))
-	switch {
-	case now.Year() < firstYear || now.Year() > lastYear:
-		return httpd.BadRequest("the year must be from %d to %d; check this device's clock", firstYear, lastYear)
-	case c.Evidence.VouchedBy() == roster.VouchedTime:
-		return conflict("the node takes its time from NTP or GPS", "check this device's clock")
-	case c.Hardened() && c.passed.Sub(now) > maxSetBack:
+	if err := CheckPhoneTime(now, c.Evidence.VouchedBy() == roster.VouchedTime); err != nil {
+		return err
+	}
+	if c.Hardened() && c.passed.Sub(now) > maxSetBack {
 		return conflict("in a hardened network, the web app cannot set the clock back by more than an hour", "check this device's clock, or ask whoever installed the node")
 	}
 	ctx = context.WithoutCancel(ctx) // a clock that was set is also confirmed
 	if c.Helper.Available() {
-		ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-		defer cancel()
 		if err := c.Helper.SetClock(ctx, now); err != nil {
 			return err
 		}

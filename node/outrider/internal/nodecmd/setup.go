@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"rsc.io/qr"
 
+	"outrider/node/internal/hosthelper"
 	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/backupcmd"
 	"outrider/node/outrider/internal/cli"
@@ -59,7 +60,8 @@ func serveSetup(ctx context.Context, a *cli.App, loopback bool) error {
 	if a.JSON {
 		c.Log.Format = "json"
 	}
-	return d.Serve(ctx, logger(a.Err, c.Log), loopback, func() {
+	helper := hosthelper.Socket(a.Env(hosthelper.SocketVariable))
+	return d.Serve(ctx, logger(a.Err, c.Log), helper, loopback, func() {
 		switch l, err := d.Label(ctx); {
 		case err != nil: // set up meanwhile
 		case a.JSON:

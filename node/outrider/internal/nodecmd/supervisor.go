@@ -14,6 +14,7 @@ import (
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
+	"outrider/node/internal/hosthelper"
 	"outrider/node/internal/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
@@ -61,7 +62,7 @@ func expectedVersion(dir, ownVersion string) string {
 // and to follow their orders.
 func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet.Box {
 	return fleet.Box{
-		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file), HostHelper: a.Env("OUTRIDER_HOST_HELPER"),
+		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file), HostHelper: a.Env(hosthelper.SocketVariable),
 		File: func() (config.Config, error) {
 			c, _, err := datadir.LoadSettingsFile(a, file)
 			return c, err

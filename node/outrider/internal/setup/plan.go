@@ -44,6 +44,8 @@ type plan struct {
 	LinkPassword   string `json:"link_password" toml:"link_password"`
 	Backup         string `json:"-" toml:"backup"` // a file beside the plan
 	BackupPassword string `json:"backup_password" toml:"backup_password"`
+
+	Now time.Time `json:"now" toml:"-"` // the phone's time, in a request to set the clock
 }
 
 // A Result describes the node that a device has become.

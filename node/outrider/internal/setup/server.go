@@ -17,6 +17,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/clocks"
 	"outrider/node/config"
 	"outrider/node/internal/httpd"
 	"outrider/node/page"
@@ -26,10 +27,12 @@ import (
 // watchEvery is short because a node that a script makes in a shell needs the page's ports.
 const watchEvery = 100 * time.Millisecond
 
+var errBusy = refusal(http.StatusConflict, "setup_busy", "another setup of this node is in progress")
+
 // Serve serves the setup page, and calls ready once it listens. It returns nil when it has
 // set the device up or ctx has ended, and ErrDone if the node was made in another way.
 // Without loopback it leaves the plain HTTP port to a node that somebody starts in a shell.
-func (d Device) Serve(ctx context.Context, log *slog.Logger, loopback bool, ready func()) error {
+func (d Device) Serve(ctx context.Context, log *slog.Logger, helper ClockSetter, loopback bool, ready func()) error {
 	var p *page.Page
 	var c config.Config
 	err := d.fresh(func() (err error) { p, c, err = d.page(log, loopback); return err })
@@ -46,7 +49,7 @@ func (d Device) Serve(ctx context.Context, log *slog.Logger, loopback bool, read
 		}
 		return config.PortHint(err)
 	}
-	s := &server{device: d, guesses: listen.NewGuesses(time.Now), log: log}
+	s := &server{device: d, guesses: listen.NewGuesses(time.Now), log: log, helper: helper, synchronised: clocks.KernelSynced}
 	h := s.handler(listen.NewGate(slices.Concat(hosts, c.Page.AllowedHosts), p.HostAllowed), p.WithInstall(web.Handler()))
 	p.Serve(h, nil, nil)
 	g, ctx := errgroup.WithContext(ctx)
@@ -81,15 +84,18 @@ func (d Device) watch(ctx context.Context) error {
 }
 
 type server struct {
-	device     Device
-	guesses    *listen.Guesses
-	log        *slog.Logger
-	busy, done atomic.Bool
+	device       Device
+	guesses      *listen.Guesses
+	log          *slog.Logger
+	helper       ClockSetter
+	synchronised func() bool // by NTP or GPS
+	busy, done   atomic.Bool
 }
 
 func (s *server) handler(gate listen.Gate, app http.Handler) http.Handler {
 	var t httpd.Table
-	t.Handle("GET /v1/setup", httpd.Anonymous, httpd.JSON(func(*httpd.Request) (any, error) { return map[string]any{"now": wire.At(time.Now())}, nil }))
+	t.Handle("GET /v1/setup", httpd.Anonymous, httpd.JSON(s.readClock))
+	t.Handle("POST /v1/setup/clock", httpd.Anonymous, httpd.JSON(s.setClock))
 	t.Handle("POST /v1/setup/check", httpd.Anonymous, httpd.JSON(s.check))
 	t.Handle("POST /v1/setup", httpd.Anonymous, s.apply)
 	router := httpd.NewRouter(t, httpd.Config{
@@ -132,7 +138,7 @@ func (s *server) fail(w http.ResponseWriter, err error) {
 		if !known {
 			s.log.Error("setup failed", "err", err)
 		}
-		if !known || code == "bad_request" {
+		if !known || code == "bad_request" || code == "wrong_state" { // the page's own texts for these hide the cause
 			code = "setup_failed"
 		}
 		e = refusal(status, code, api.Sentence(err))
@@ -183,7 +189,7 @@ func (s *server) apply(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	listen.From(r.Request).Vouch() // or a long upload would make room for others
 	if s.busy.Swap(true) {
-		return refusal(http.StatusConflict, "setup_busy", "another setup of this node is in progress")
+		return errBusy
 	}
 	defer s.busy.Store(false)
 	p.Harden, p.MayOperate = true, true

@@ -87,7 +87,7 @@ func TestSetupNeverReplacesANode(t *testing.T) {
 	lost := Device{t.TempDir()} // a node without its state file
 	must(t, os.Mkdir(filepath.Join(lost.Dir, "users"), 0o700))
 	for _, d := range []Device{d, lost} {
-		if err := d.Serve(t.Context(), nil, false, func() { t.Fatal("the page is served") }); !errors.Is(err, ErrDone) {
+		if err := d.Serve(t.Context(), nil, nil, false, func() { t.Fatal("the page is served") }); !errors.Is(err, ErrDone) {
 			t.Errorf("serve: %v", err)
 		}
 	}

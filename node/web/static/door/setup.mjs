@@ -17,7 +17,7 @@ import { say } from './words.mjs';
 /** @typedef {{incomplete: boolean, lost: Loss[], unnamed_files: number}} Damage */
 
 const RETRY_MS = 1000;
-const CLOCK_SLACK_MS = 3600000;
+const CLOCK_SLACK_MS = 600000;
 const CREATE_STEPS = 4; // the last shows the recovery phrase
 const DEVICE_CODE = /(?:^|#)DEVICE-(.+)/;
 
@@ -38,7 +38,6 @@ export async function askDeviceCode(show, fragment) {
   }
   const code = verbatim('setup-code', { class: 'door-code', autocapitalize: 'characters', maxlength: 64, value: DEVICE_CODE.exec(fragment)?.[1] ?? '' });
   const link = /^(J5JD|T1I)/.test(fragment) ? `outrider://c/#${fragment}` : '';
-  const clock = Math.abs(Date.parse(about.now) - Date.now()) > CLOCK_SLACK_MS ? warning(say('setup.clock', { time: fullTime(about.now) })) : null;
   const scan = async () => {
     const found = DEVICE_CODE.exec(await (await import('../qr/scan.mjs')).scan(DEVICE_CODE) || '');
     code.value = found?.[1] ?? code.value;
@@ -48,9 +47,31 @@ export async function askDeviceCode(show, fragment) {
   const scanButton = h('button', { type: 'button', class: 'button wide', id: 'setup-scan', onclick: scan }, icon('qr'), h('span', say('setup.scan')));
   show(say('setup.title'), form('setup-check', say('code.next'), [hint(say('setup.intro')), scanButton, field(code.id, say('setup.code'), code)], async () => {
     await call('POST', '/setup/check', { code: code.value });
-    chooseAction(show, code.value, link, clock);
+    await checkClock(show, code.value, (clockWarning) => chooseAction(show, code.value, link, clockWarning));
   }, say('setup.working')));
   if (code.value) code.form?.requestSubmit();
+}
+
+/**
+ * Offers this device's time if the node's clock differs. If the node cannot set its clock, `next` gets a warning.
+ * @type {(show: Show, code: string, next: (clockWarning?: unknown) => void) => Promise<void>}
+ */
+async function checkClock(show, code, next) {
+  const node = await call('GET', '/setup');
+  if (Math.abs(Date.parse(node.now) - Date.now()) <= CLOCK_SLACK_MS) return next();
+  if (!node.can_set_clock) return next(warning(say('setup.clock', { time: fullTime(node.now) })));
+  const times = [
+    warning(say('setup.clock.differs')),
+    h('div', { class: 'field' },
+      h('p', say('setup.clock.node', { time: fullTime(node.now) })),
+      h('p', say('setup.clock.device', { time: fullTime(Date.now()) }))),
+  ];
+  const setForm = form('setup-clock', say('setup.clock.set'), times, async () => {
+    await call('POST', '/setup/clock', { code, now: new Date(Date.now()) });
+    next();
+  }, say('setup.working'));
+  const keepButton = h('button', { type: 'button', class: 'button', id: 'setup-clock-keep', onclick: () => next() }, h('span', say('setup.clock.keep')));
+  return show(say('setup.title'), setForm, h('div', { class: 'door-more' }, keepButton));
 }
 
 /** @type {(show: Show, code: string, link: string, clockWarning: unknown) => void} */
