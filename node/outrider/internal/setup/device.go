@@ -16,6 +16,7 @@ package setup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -117,7 +118,7 @@ func (d Device) intact(machine []byte) bool {
 }
 
 // page returns the web app's addresses and certificates, as the node will have them.
-func (d Device) page(log *slog.Logger, loopback bool) (*page.Page, config.Config, error) {
+func (d Device) page(ctx context.Context, log *slog.Logger, loopback bool) (*page.Page, config.Config, error) {
 	_, c, err := settings(false, d.Dir)
 	if err != nil {
 		return nil, c, err
@@ -134,7 +135,8 @@ func (d Device) page(log *slog.Logger, loopback bool) (*page.Page, config.Config
 		return nil, c, err
 	}
 	p := page.New(page.Deps{Folder: h.Dir(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: time.Now, Log: log})
-	return p, c, h.Close()
+	_, err = p.Page(ctx) // records the CA's addresses while the caller is inside fresh
+	return p, c, errors.Join(err, h.Close())
 }
 
 // settings returns the first settings file in dirs, or the defaults, opened up for phones.

@@ -27,7 +27,7 @@ type Label struct {
 // Label returns the device's label.
 func (d Device) Label(ctx context.Context) (l Label, err error) {
 	err = d.fresh(func() error {
-		p, _, err := d.page(nil, false)
+		p, _, err := d.page(ctx, nil, false)
 		if err != nil {
 			return err
 		}

@@ -35,7 +35,7 @@ var errBusy = refusal(http.StatusConflict, "setup_busy", "another setup of this 
 func (d Device) Serve(ctx context.Context, log *slog.Logger, helper ClockSetter, loopback bool, ready func()) error {
 	var p *page.Page
 	var c config.Config
-	err := d.fresh(func() (err error) { p, c, err = d.page(log, loopback); return err })
+	err := d.fresh(func() (err error) { p, c, err = d.page(ctx, log, loopback); return err })
 	if errors.Is(err, errResumed) {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/page"
 	"outrider/offline/deeplink"
 )
 
@@ -102,6 +103,23 @@ func TestClonesShareNeitherCodeNorKeys(t *testing.T) {
 		if l, err := d.Label(t.Context()); err != nil || l.Code == original.Code || l.Fingerprint == original.Fingerprint {
 			t.Errorf("the clone has the original's label: %v", err)
 		}
+	}
+}
+
+// The server and the label each have a Page, and would write the same temporary file at once.
+func TestFirstCARecordIsWrittenUnderTheLock(t *testing.T) {
+	d := Device{t.TempDir()}
+	var p *page.Page
+	must(t, d.fresh(func() (err error) {
+		p, _, err = d.page(t.Context(), nil, false)
+		return err
+	}))
+	record := d.path("blank", page.FileName)
+	must(t, os.Remove(record))
+	_, err := p.Page(t.Context())
+	must(t, err)
+	if _, err := os.Stat(record); err == nil {
+		t.Error("the CA's record was written after the lock was released")
 	}
 }
 
