@@ -122,10 +122,13 @@ func companyCases() map[string]companyCase {
 	alpha := exercise.Net{Name: "alpha", Radio: platoon, Nodes: []int{0, 1, 2}, Team: true}
 	bravo := exercise.Net{Name: "bravo", Radio: platoon, Nodes: []int{3, 4, 5}, Team: true}
 	staff := exercise.Net{Name: "staff", Nodes: []int{0, 1, 2, 3}, Team: true}
+	// Receipts from the first minute cross the command net for up to five. They are not the teams' talk.
+	company24 := exercise.Company24()
+	company24.Idle = 9 * time.Minute
 	return map[string]companyCase{
 		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false, 10},
 		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false, 15},
-		"company24":   {exercise.Company24(), true, 10},
+		"company24":   {company24, true, 10},
 		// No radio has heard the absent node, so the bridge node sends its own part of the staff's mail.
 		"staff-off": {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false, 16},
 	}
