@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -116,9 +115,7 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 	fs.hist.DropLabels(t, r)
 	delete(fs.early, r.Msg)
 	root, msg := r.File.Root, r.Msg
-	if len(fs.rowsOf(root)) < 2 {
-		delete(fs.blobs, root)
-	}
+	fs.forgetBundles(r)
 	t.Add(chat.DeleteKV{Bucket: chat.BucketPin, Key: PinKey(root, msg)}, fs.hist.DropName(history.NameRoot, root[:]))
 	received := !r.Out
 	t.Then(func() {
@@ -135,34 +132,6 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 			return fs.Cfg.Blobs.Drop(context.Background(), root)
 		}, func(err error) { fs.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err) })
 	})
-}
-
-// openBlob notes a blob bundle: its leaves come by themselves. It is consumed
-// when the file is complete, so that after a restart it is known again.
-func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
-	d, err := blob.ParseDescriptor(b.Payload)
-	if err != nil {
-		o.done = append(o.done, ev)
-		return
-	}
-	fs.watchBlob(o.T, ev.ID, b, d.Root)
-	switch r := fs.announcer(b, d.Root); {
-	case r != nil && r.Out && !r.Synced:
-		o.done = append(o.done, ev)
-	case fs.waitsBehind(context.Background(), ev, b, d.Root):
-		o.later = append(o.later, ev)
-	default: // the message may still be under way
-		switch noted := fs.blobs[d.Root]; {
-		case slices.Contains(noted, ev.ID):
-		case len(noted) > maxPast:
-			o.later = append(o.later, ev)
-		case len(fs.blobs) < chat.MaxPending:
-			fs.blobs[d.Root] = append(noted, ev.ID)
-		}
-		if r != nil {
-			o.T.Finally(func(ctx context.Context) { fs.CheckFile(r.Msg) })
-		}
-	}
 }
 
 // BlobEvent tells the screens of progress, and checks a file that is complete.
@@ -182,8 +151,8 @@ func (fs *Files) BlobEvent(root blob.Root, complete bool) {
 }
 
 // ResumeChecks verifies the received files whose verification a logout or crash has prevented.
-// Redelivered blob bundles are not enough for that: if several rows have one blob, the first row to
-// be verified can acknowledge another's bundle. It calls yield before each row, which may release the lock.
+// Redelivered blob bundles are not enough for that: if several rows have one blob, the file can be
+// complete without a row's own bundle. It calls yield before each row, which may release the lock.
 func (fs *Files) ResumeChecks(yield func()) {
 	for _, id := range fs.pins.All() {
 		yield()
@@ -272,41 +241,6 @@ func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error
 	} else if !fs.hist.Closed() {
 		fs.screens.show(chat.UpdateFile, r)
 	}
-}
-
-// releaseBlob acknowledges all bundles that announced a complete file. A message that was
-// encrypted again has several, in any order, and its sender waits for the newest.
-func (fs *Files) releaseBlob(ctx context.Context, r *history.Record) {
-	root := r.File.Root
-	noted := fs.blobs[root]
-	delete(fs.blobs, root)
-	for _, id := range noted {
-		if err := fs.acknowledge(ctx, r, id); err != nil {
-			fs.Cfg.Log.Warn("chat: acknowledge a file", "bundle", id, "err", err) // again when it is delivered again
-			fs.blobs[root] = append(fs.blobs[root], id)
-		}
-	}
-}
-
-// acknowledge purges a blob bundle if this is its only reader, and otherwise consumes it here.
-func (fs *Files) acknowledge(ctx context.Context, r *history.Record, id bundle.ID) error {
-	b, err := fs.Cfg.Agent.Load(ctx, id)
-	if errors.Is(err, chat.ErrNotFound) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if own := fs.announcer(b, r.File.Root); own != nil {
-		r = own
-	}
-	f, err := content.ParseFile(r.File.Body)
-	if err != nil {
-		return err
-	}
-	if rec := bundle.NewPurgeRecord(b, purgeKeyOf(r, f)); r.Sole && rec.Valid() {
-		return fs.hist.Writer.Purge(ctx, rec)
-	}
-	return fs.epochs.Finished(ctx, []chat.Arrived{{ID: id, Tag: b.Header.Tag, Kind: bundle.KindBlob}})
 }
 
 type leafReader struct {
@@ -411,7 +345,7 @@ type Files struct {
 
 	withdrawals withdrawals
 
-	blobs    map[blob.Root][]bundle.ID                                 // blob bundles that arrived, by root
+	blobs    map[blob.Root][]blobBundle                                // blob bundles that arrived, by root
 	checking map[chat.MessageID]blob.Root                              // files that are being checked
 	early    map[chat.MessageID]earlyCheck                             // what checkEarly has found
 	Checked  func(ctx context.Context, id chat.MessageID, fault error) // ends a check, outside of the session's lock

@@ -158,7 +158,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	u.Files = &Files{
 		Owner: own, jobs: d.Jobs, pins: d.Pins, hist: u.Hist, epochs: u.Epochs,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
-		blobs: map[blob.Root][]bundle.ID{}, checking: map[chat.MessageID]blob.Root{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
+		blobs: map[blob.Root][]blobBundle{}, checking: map[chat.MessageID]blob.Root{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
 		reviews: reviews{},
 	}
 	u.Hist.OnShut(func() { clear(u.Files.early) })

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"context"
-	"slices"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -83,33 +82,4 @@ func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
 	}
 	d := identity.Derive(f.Seal.Key, identity.LabelMessagePurge, append([]byte("saved"), new(r.Name()).Bytes()...))
 	return bundle.PurgeKey(d[:16])
-}
-
-// announcer returns the row that a blob bundle belongs to, or nil if it is not here.
-func (fs *Files) announcer(b bundle.Bundle, root blob.Root) *history.Record {
-	for _, r := range fs.rowsOf(root) {
-		if f, err := content.ParseFile(r.File.Body); err == nil && bundle.NewPurgeRecord(b, purgeKeyOf(r, f)).Valid() {
-			return r
-		}
-	}
-	return nil
-}
-
-// waitsBehind reports whether blob bundle b must wait, because another row's bundle is already
-// registered for the same incomplete blob.
-func (fs *Files) waitsBehind(ctx context.Context, ev chat.Arrived, b bundle.Bundle, root blob.Root) bool {
-	noted := fs.blobs[root]
-	if len(noted) == 0 || slices.Contains(noted, ev.ID) {
-		return false
-	}
-	first, err := fs.Cfg.Agent.Load(ctx, noted[len(noted)-1])
-	if err != nil {
-		return false
-	}
-	r := fs.announcer(first, root)
-	if r == nil {
-		return first.Header.Tag == b.Header.Tag && first.Header.Commitment != b.Header.Commitment
-	}
-	other := fs.announcer(b, root)
-	return other == nil || other.Msg != r.Msg
 }

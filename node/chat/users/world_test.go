@@ -366,42 +366,47 @@ func meet(a, b *node) {
 	give(b, a)
 }
 
-func give(from, to *node) {
+// give hands over all that a node holds.
+func give(from, to *node) { giveOnly(from, to, func(bundle.ID) bool { return true }) }
+
+// giveOnly hands over the chosen bundles and purges in one step. A recipient that could open a key
+// meanwhile would see later messages before earlier ones, by chance. trickle does that from a seed.
+func giveOnly(from, to *node, chosen func(bundle.ID) bool) {
 	from.mu.Lock()
-	purges := maps.Clone(from.purges)
+	purges, blobs := maps.Clone(from.purges), maps.Clone(from.blobs)
 	held, kept := maps.Clone(from.held), maps.Clone(from.kept)
 	maps.Copy(held, kept)
 	from.mu.Unlock()
+
+	var carried []chat.Carried
+	to.mu.Lock()
 	for _, id := range sortedIDs(purges) {
-		to.mu.Lock()
-		if _, known := to.purges[id]; !known {
+		if _, known := to.purges[id]; !known && chosen(id) {
 			to.applyPurge(purges[id])
 		}
-		to.mu.Unlock()
 	}
 	for _, id := range bySeq(held) {
 		h := held[id]
 		age := h.age + time.Since(h.at)
-		if age >= h.b.Header.Lifetime {
+		if !chosen(id) || age >= h.b.Header.Lifetime || kept[id] != nil && !to.keeps(h.b) {
 			continue
 		}
-		to.mu.Lock()
-		if kept[id] != nil && !to.keeps(h.b) {
-			to.mu.Unlock()
-			continue
+		if to.held[id] == nil && to.accept(h.b, age, true) { // accept would hash it again
+			carried = append(carried, chat.Carried{ID: id, Peer: to.id, AtReader: to.watched[h.b.Header.Tag]})
 		}
-		fresh := to.held[id] == nil && to.accept(h.b, age, true) // accept would hash it again
-		reader := to.watched[h.b.Header.Tag]
-		to.mu.Unlock()
-		if fresh {
-			from.mu.Lock()
-			h.carriers, h.atReader = append(h.carriers, to), h.atReader || reader
-			from.tell(chat.Carried{ID: id, Peer: to.id, AtReader: reader})
-			from.mu.Unlock()
+		if h.b.Header.Kind == bundle.KindBlob && to.held[id] != nil {
+			giveLeaves(blobs, to, h.b)
 		}
-		if h.b.Header.Kind == bundle.KindBlob {
-			giveLeaves(from, to, h.b)
-		}
+	}
+	to.mu.Unlock()
+
+	from.mu.Lock()
+	defer from.mu.Unlock()
+	for _, ev := range carried {
+		h := held[ev.ID]
+		h.carriers = append(h.carriers, to)
+		h.atReader = h.atReader || ev.AtReader
+		from.tell(ev)
 	}
 }
 
@@ -414,17 +419,13 @@ func bySeq(m map[bundle.ID]*heldBundle) []bundle.ID {
 }
 
 // giveLeaves copies all leaves that are there, or as many as the giver's limit
-// allows.
-func giveLeaves(from, to *node, b bundle.Bundle) {
+// allows. The caller holds to.mu.
+func giveLeaves(from map[blob.Root]*fakeBlob, to *node, b bundle.Bundle) {
 	d, err := blob.ParseDescriptor(b.Payload)
 	if err != nil {
 		return
 	}
-	from.mu.Lock()
-	src := from.blobs[d.Root]
-	from.mu.Unlock()
-	to.mu.Lock()
-	defer to.mu.Unlock()
+	src := from[d.Root]
 	if src == nil || to.crashed {
 		return
 	}

@@ -1,0 +1,144 @@
+package users
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/node/chat/internal/chat"
+)
+
+// trickle hands over each bundle and purge alone and in random order, as lossy radios and
+// different routes do. The recipient has finished with one before the next arrives.
+func (w *world) trickle(random *rand.Rand) {
+	w.rest(3 * time.Second)
+	var steps []func()
+	for _, from := range w.nodes {
+		var ids []bundle.ID
+		from.change(func() { ids = slices.Concat(bySeq(from.held), bySeq(from.kept), sortedIDs(from.purges)) })
+		for _, to := range w.nodes {
+			for _, id := range ids {
+				if to != from {
+					steps = append(steps, func() { giveOnly(from, to, func(other bundle.ID) bool { return other == id }) })
+				}
+			}
+		}
+	}
+	for _, i := range random.Perm(len(steps)) {
+		steps[i]()
+		w.rest(2 * time.Millisecond)
+	}
+}
+
+// inAnyOrder runs a scene of three users for several seeds. Its deliver is settle in random order.
+func inAnyOrder(t *testing.T, do func(t *testing.T, q *squad, deliver func())) {
+	seeds := uint64(40)
+	if testing.Short() {
+		seeds = 8
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			inNetwork(t, 3, func(t *testing.T, q *squad) {
+				do(t, q, func() {
+					for range 4 {
+						q.trickle(random)
+					}
+				})
+			})
+		})
+	}
+}
+
+// wantBlobBundlesConsumed checks that no blob bundle still waits for the users of a node.
+func (n *node) wantBlobBundlesConsumed() {
+	n.w.t.Helper()
+	n.change(func() {
+		for _, h := range n.held {
+			if h.b.Header.Kind == bundle.KindBlob && !h.own && n.watched[h.b.Header.Tag] && !h.consumed {
+				n.w.t.Errorf("%s has not consumed a blob bundle", n.name)
+			}
+		}
+	})
+}
+
+func TestFilesAreConfirmedInAnyOrder(t *testing.T) {
+	file := []byte("contours")
+	repeat := func(q *squad, times int) (sent []chat.MessageID) {
+		for range times {
+			sent = append(sent, q.sendShared(q.one("B").user, file).Msg)
+		}
+		return sent
+	}
+	save := func(q *squad) []chat.MessageID {
+		m := q.one("A").sendMap(chat.FileDraft{To: with(q.one("B").user.id)}, file)
+		must(q.one("A").drawers().Save(q.t.Context(), m.ID, "", ""))
+		return []chat.MessageID{m.ID}
+	}
+	for name, send := range map[string]func(q *squad, deliver func()) []chat.MessageID{
+		"sent twice":       func(q *squad, _ func()) []chat.MessageID { return repeat(q, 2) },
+		"sent 12 times":    func(q *squad, _ func()) []chat.MessageID { return repeat(q, 12) },
+		"saved on its way": func(q *squad, _ func()) []chat.MessageID { return save(q) },
+		"saved and archived": func(q *squad, _ func()) []chat.MessageID {
+			q.nameEverywhere(q.one("C").user)
+			return save(q)
+		},
+		"sent again and the first recalled": func(q *squad, deliver func()) []chat.MessageID {
+			first := repeat(q, 1)[0]
+			deliver()
+			second := repeat(q, 1)
+			must(q.one("A").session().Recall(q.t.Context(), first))
+			return second
+		},
+		"attached in a room and sent to a member": func(q *squad, _ func()) []chat.MessageID {
+			q.create(false, "BC")
+			q.attach("A", chat.MessageID{})
+			return repeat(q, 1)
+		},
+		"encrypted again for a late member": func(q *squad, deliver func()) []chat.MessageID {
+			q.create(false, "BC")
+			late := q.another(q.one("C").user)
+			q.a.hide(late.user)
+			m := q.one("A").sendMap(chat.FileDraft{To: q.in}, file)
+			deliver()
+			q.a.show(late.user)
+			return []chat.MessageID{m.ID}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inAnyOrder(t, func(t *testing.T, q *squad, deliver func()) {
+				sent := send(q, deliver)
+				deliver()
+				q.rest(2 * time.Minute)
+				deliver()
+				for _, id := range sent {
+					q.one("A").wantState(id, chat.StateDelivered)
+				}
+				wantFile(t, q.one("B"), file, false)
+				for _, n := range q.nodes {
+					n.wantBlobBundlesConsumed()
+				}
+			})
+		})
+	}
+}
+
+// The archive's queue is in order of arrival. The send times give the author's order.
+func TestNotesAreArchivedInAnyOrder(t *testing.T) {
+	inAnyOrder(t, func(t *testing.T, q *squad, deliver func()) {
+		a, keeper := q.one("A"), q.one("B")
+		q.nameEverywhere(keeper.user)
+		a.text(a.user, "fuel")
+		sendFile(t, a, a.user, "map.png", noise(10))
+		deliver()
+		got := keeper.queue(t)
+		slices.SortFunc(got, func(x, y chat.ArchiveEntry) int { return x.Sent.Compare(y.Sent) })
+		if len(got) != 2 || got[0].Text != "fuel" || got[1].File == nil {
+			t.Errorf("the archive has %+v", got)
+		}
+		a.wantAtRest()
+	})
+}
