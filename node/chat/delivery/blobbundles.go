@@ -24,14 +24,30 @@ type blobBundle struct {
 
 func (b blobBundle) fits(key bundle.PurgeKey) bool { return key.Commit(b.tag) == b.commitment }
 
-// rowPurgeKey returns the purge key of a row's blob bundles. It fails for a row without a manifest.
-func rowPurgeKey(r *history.Record) (bundle.PurgeKey, bool) {
+// blobKeys are the purge keys that a row's blob bundles can have.
+type blobKeys struct {
+	first bundle.PurgeKey
+	// resent is for a message that was encrypted again for several readers. One of them may have
+	// been the sole reader before, who publishes the first key and purges every bundle that it fits.
+	resent bundle.PurgeKey
+}
+
+func newBlobKeys(r *history.Record, f content.File) blobKeys {
+	first := purgeKeyOf(r, f)
+	resent := identity.Derive(f.Seal.Key, identity.LabelMessagePurge, append([]byte("resent"), first[:]...))
+	return blobKeys{first, bundle.PurgeKey(resent[:16])}
+}
+
+// blobKeysOf fails for a row without a manifest.
+func blobKeysOf(r *history.Record) (blobKeys, bool) {
 	f, err := content.ParseFile(r.File.Body)
 	if err != nil {
-		return bundle.PurgeKey{}, false
+		return blobKeys{}, false
 	}
-	return purgeKeyOf(r, f), true
+	return newBlobKeys(r, f), true
 }
+
+func (k blobKeys) fit(b blobBundle) bool { return b.fits(k.first) || b.fits(k.resent) }
 
 // openBlob notes a blob bundle: its leaves come by themselves. It is consumed
 // when the file is complete, so that after a restart it is known again.
@@ -75,19 +91,19 @@ func (fs *Files) noteBundle(b blobBundle, root blob.Root, hasRow bool) bool {
 // announcer returns the row that a blob bundle belongs to, or nil if it is not here.
 func (fs *Files) announcer(b blobBundle, root blob.Root) *history.Record {
 	for _, r := range fs.rowsOf(root) {
-		if key, ok := rowPurgeKey(r); ok && b.fits(key) {
+		if keys, ok := blobKeysOf(r); ok && keys.fit(b) {
 			return r
 		}
 	}
 	return nil
 }
 
-// takeBundles removes and returns the noted bundles of a blob that a purge key fits.
-func (fs *Files) takeBundles(root blob.Root, key bundle.PurgeKey) (taken []blobBundle) {
+// takeBundles removes and returns the noted bundles of a blob that belong to one row.
+func (fs *Files) takeBundles(root blob.Root, keys blobKeys) (taken []blobBundle) {
 	noted := fs.blobs[root]
 	delete(fs.blobs, root)
 	for _, b := range noted {
-		if b.fits(key) {
+		if keys.fit(b) {
 			taken = append(taken, b)
 		} else {
 			fs.blobs[root] = append(fs.blobs[root], b)
@@ -99,23 +115,32 @@ func (fs *Files) takeBundles(root blob.Root, key bundle.PurgeKey) (taken []blobB
 // forgetBundles forgets the bundles of a row that no longer needs its blob.
 func (fs *Files) forgetBundles(r *history.Record) {
 	root := r.File.Root
-	if key, ok := rowPurgeKey(r); ok {
-		fs.takeBundles(root, key)
+	if keys, ok := blobKeysOf(r); ok {
+		fs.takeBundles(root, keys)
 	} else if len(fs.rowsOf(root)) < 2 { // package changes names a replaced blob by its root alone
 		delete(fs.blobs, root)
 	}
 }
 
+// needsReceipt reports whether the sender learns by a receipt, not by a purge, that a row's file is complete.
+func (fs *Files) needsReceipt(r *history.Record) bool {
+	if !r.Sole {
+		return true
+	}
+	keys, ok := blobKeysOf(r)
+	return ok && slices.ContainsFunc(fs.blobs[r.File.Root], func(b blobBundle) bool { return b.fits(keys.resent) })
+}
+
 // releaseBlob acknowledges the bundles of a row whose file is complete. A message that was
 // encrypted again has several, in any order, and its sender waits for the newest.
 func (fs *Files) releaseBlob(ctx context.Context, r *history.Record) {
-	key, ok := rowPurgeKey(r)
+	keys, ok := blobKeysOf(r)
 	if !ok {
 		return
 	}
 	root := r.File.Root
-	for _, b := range fs.takeBundles(root, key) {
-		if err := fs.acknowledge(ctx, b.id, key, r.Sole); err != nil {
+	for _, b := range fs.takeBundles(root, keys) {
+		if err := fs.acknowledge(ctx, b.id, keys.first, r.Sole && b.fits(keys.first)); err != nil {
 			fs.Cfg.Log.Warn("chat: acknowledge a file", "bundle", b.id, "err", err) // again when it is delivered again
 			fs.blobs[root] = append(fs.blobs[root], b)
 		}

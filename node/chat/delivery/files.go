@@ -226,7 +226,7 @@ func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error
 		r.File.Done, r.File.Bad = !bad, bad
 		fs.hist.Change(t, r)
 	}
-	if !r.Sole && r.File.Done && r.Arch == nil {
+	if r.File.Done && r.Arch == nil && fs.needsReceipt(r) {
 		fs.receipts.ConfirmRow(t, content.TypeComplete, r)
 	}
 	if err := fs.hist.Commit(ctx, t); err != nil {

@@ -471,7 +471,12 @@ func (ob *outbox) blobBundle(r *history.Record, msgHeader bundle.Header) (epochs
 	if err != nil {
 		return epochs.SealedBundle{}, fmt.Errorf("chat: announce file: %w", err)
 	}
-	key, flags := purgeKeyOf(r, f), msgHeader.Flags
+	keys := newBlobKeys(r, f)
+	key := keys.first
+	if len(r.Past) > 0 && !r.Sole {
+		key = keys.resent
+	}
+	flags := msgHeader.Flags
 	if f.Shared() && !f.Filed && !ob.Cfg.Unmarked && !ob.epochs.Crosses(r.Sealed.Epoch) {
 		flags |= bundle.FlagShared
 	}

@@ -18,7 +18,7 @@ const maxWithdrawals = 256 // entries of each list; the oldest are forgotten
 // It is not stored: the bundles of incomplete files arrive again at the next unlock.
 type withdrawals struct {
 	arrived []blobBundleID
-	keys    []bundle.PurgeKey
+	keys    []blobKeys
 }
 
 type blobBundleID struct {
@@ -35,9 +35,11 @@ func appendRecent[T comparable](list []T, v T) []T {
 
 // purgeRecord returns the record that removes b, if b belongs to a withdrawn attachment.
 func (w *withdrawals) purgeRecord(b bundle.Bundle) (bundle.PurgeRecord, bool) {
-	for _, key := range w.keys {
-		if key.Commit(b.Header.Tag) == b.Header.Commitment {
-			return bundle.NewPurgeRecord(b, key), true
+	for _, keys := range w.keys {
+		for _, key := range []bundle.PurgeKey{keys.first, keys.resent} {
+			if key.Commit(b.Header.Tag) == b.Header.Commitment {
+				return bundle.NewPurgeRecord(b, key), true
+			}
 		}
 	}
 	return bundle.PurgeRecord{}, false
@@ -52,7 +54,7 @@ func (fs *Files) stopTransfer(ctx context.Context, attachment *history.Record) e
 	for _, r := range rows {
 		f, err := content.ParseFile(r.File.Body)
 		if err == nil && (r.Msg == attachment.Msg || f.Filed && !usedElsewhere && !r.WrittenHere()) {
-			w.keys = appendRecent(w.keys, purgeKeyOf(r, f))
+			w.keys = appendRecent(w.keys, newBlobKeys(r, f))
 		}
 	}
 	for _, a := range w.arrived {

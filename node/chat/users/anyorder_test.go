@@ -33,24 +33,30 @@ func (w *world) trickle(random *rand.Rand) {
 	}
 }
 
-// inAnyOrder runs a scene of three users for several seeds. Its deliver is settle in random order.
-func inAnyOrder(t *testing.T, do func(t *testing.T, q *squad, deliver func())) {
+// settleInAnyOrder is settle with trickle in place of whole meetings.
+func (w *world) settleInAnyOrder(random *rand.Rand) {
+	for range 4 {
+		w.trickle(random)
+	}
+}
+
+func forEachOrderSeed(t *testing.T, do func(t *testing.T, random *rand.Rand)) {
 	seeds := uint64(40)
 	if testing.Short() {
 		seeds = 8
 	}
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0))
-			inNetwork(t, 3, func(t *testing.T, q *squad) {
-				do(t, q, func() {
-					for range 4 {
-						q.trickle(random)
-					}
-				})
-			})
-		})
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { do(t, rand.New(rand.NewPCG(seed, 0))) })
 	}
+}
+
+// inAnyOrder runs a scene of three users for several seeds.
+func inAnyOrder(t *testing.T, do func(t *testing.T, q *squad, deliver func())) {
+	forEachOrderSeed(t, func(t *testing.T, random *rand.Rand) {
+		inNetwork(t, 3, func(t *testing.T, q *squad) {
+			do(t, q, func() { q.settleInAnyOrder(random) })
+		})
+	})
 }
 
 // wantBlobBundlesConsumed checks that no blob bundle still waits for the users of a node.
@@ -98,15 +104,6 @@ func TestFilesAreConfirmedInAnyOrder(t *testing.T) {
 			q.attach("A", chat.MessageID{})
 			return repeat(q, 1)
 		},
-		"encrypted again for a late member": func(q *squad, deliver func()) []chat.MessageID {
-			q.create(false, "BC")
-			late := q.another(q.one("C").user)
-			q.a.hide(late.user)
-			m := q.one("A").sendMap(chat.FileDraft{To: q.in}, file)
-			deliver()
-			q.a.show(late.user)
-			return []chat.MessageID{m.ID}
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inAnyOrder(t, func(t *testing.T, q *squad, deliver func()) {
@@ -121,6 +118,45 @@ func TestFilesAreConfirmedInAnyOrder(t *testing.T) {
 				for _, n := range q.nodes {
 					n.wantBlobBundlesConsumed()
 				}
+			})
+		})
+	}
+}
+
+// Bob is at first the sole reader, who confirms a file by purging its bundle. He must not purge
+// the bundle that is then made for him and Carol.
+func TestFileReachesALateReaderInAnyOrder(t *testing.T) {
+	for name, first := range map[string]func(p *company){
+		"Bob has nothing": func(*company) {},
+		"Bob has the message": func(p *company) {
+			blobs := p.a.blobs
+			p.a.change(func() { p.a.blobs = nil })
+			p.settle()
+			p.a.change(func() { p.a.blobs = blobs })
+		},
+		"Bob has the file":     func(p *company) { give(p.a, p.b) },
+		"Bob has confirmed it": func(p *company) { p.settle() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachOrderSeed(t, func(t *testing.T, random *rand.Rand) {
+				inCompany(t, func(t *testing.T, p *company) {
+					p.a.hide(p.carol)
+					m := p.da.sendMap(chat.FileDraft{To: three}, fileBytes)
+					first(p)
+					p.a.show(p.carol)
+					p.rest(2 * time.Minute)
+
+					everybody := p.nodes
+					p.nodes = []*node{p.a, p.b}
+					p.settleInAnyOrder(random)
+					p.nodes = everybody
+					p.settleInAnyOrder(random)
+
+					wantFile(t, p.db, fileBytes, false)
+					wantFile(t, p.dc, fileBytes, false)
+					p.da.wantState(m.ID, chat.StateDelivered)
+					p.da.wantAtRest()
+				})
 			})
 		})
 	}
