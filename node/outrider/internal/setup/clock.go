@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"outrider/node/api/wire"
@@ -32,7 +33,7 @@ func (s *server) setClock(r *httpd.Request) (any, error) {
 		return nil, err
 	}
 	if err := panel.CheckPhoneTime(p.Now, s.synchronised()); err != nil {
-		return nil, err
+		return nil, showCause(err)
 	}
 	if s.busy.Swap(true) {
 		return nil, errBusy
@@ -40,5 +41,16 @@ func (s *server) setClock(r *httpd.Request) (any, error) {
 	defer s.busy.Store(false)
 	// The helper finishes even if the phone leaves, and no setup may begin before then.
 	ctx := context.WithoutCancel(r.Context())
-	return nil, s.device.fresh(func() error { return s.helper.SetClock(ctx, p.Now) })
+	return nil, s.device.fresh(func() error { return showCause(s.helper.SetClock(ctx, p.Now)) })
+}
+
+// showCause gives a refusal the code for which the page shows the node's message, not a general text.
+func showCause(err error) error {
+	e, ok := errors.AsType[*wire.Error](err)
+	if !ok {
+		return err
+	}
+	shown := *e
+	shown.Code = "setup_failed"
+	return &shown
 }

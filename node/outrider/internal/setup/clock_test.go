@@ -69,6 +69,8 @@ func TestWhenSetupSetsTheClock(t *testing.T) {
 			t.Errorf("%s: got %q and the time %v, want no error and %s", name, got, clock.set, phone)
 		case c.refusal != "" && (!strings.Contains(got, c.refusal) || !clock.set.IsZero()):
 			t.Errorf("%s: got %q and the time %v, want %q and no change", name, got, clock.set, c.refusal)
+		case c.refusal != "bad_request" && strings.Contains(got, "bad_request") || strings.Contains(got, "wrong_state"):
+			t.Errorf("%s: got %q, want a code for which the page shows the cause", name, got)
 		}
 	}
 }
