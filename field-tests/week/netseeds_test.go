@@ -129,6 +129,8 @@ func companyCases() map[string]companyCase {
 		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false, 10},
 		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false, 15},
 		"company24":   {company24, true, 10},
+		// Three minutes after power-on, those receipts may add half to the teams' share.
+		"company24-early": {exercise.Company24(), true, 15},
 		// No radio has heard the absent node, so the bridge node sends its own part of the staff's mail.
 		"staff-off": {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false, 16},
 	}
