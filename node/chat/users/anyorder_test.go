@@ -136,6 +136,18 @@ func TestFileReachesALateReaderInAnyOrder(t *testing.T) {
 		},
 		"Bob has the file":     func(p *company) { give(p.a, p.b) },
 		"Bob has confirmed it": func(p *company) { p.settle() },
+		"both have restarted": func(p *company) {
+			give(p.a, p.b)
+			p.rest(time.Second)
+			p.a.restart()
+			p.b.restart()
+		},
+		"only Carol's node has carried it": func(p *company) { give(p.a, p.c) },
+		"Bob's confirmation is at Carol's node": func(p *company) {
+			give(p.a, p.b)
+			p.rest(3 * time.Second)
+			give(p.b, p.c)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachOrderSeed(t, func(t *testing.T, random *rand.Rand) {
