@@ -206,7 +206,7 @@ field: go
 	-$(STAGE) field-model env MODEL_SEEDS=2000 $(TEST) -timeout 0 -run TestModel ./field-tests/week
 	-$(STAGE) field-lora env LORA_HOURS=24 $(TEST) -timeout 0 -v -run TestSquadOnLoRa ./field-tests/week
 	-$(STAGE) field-exercise env EXERCISE=all $(TEST) -timeout 0 -v -run TestExercise ./field-tests/week
-	-$(STAGE) field-radio-seeds env RADIO_SEEDS=300 $(TEST) -timeout 0 -run 'TestRadioSeeds|EveryThinRadio' ./field-tests/week ./node/internal/radio
+	-$(STAGE) field-radio-seeds env RADIO_SEEDS=300 $(TEST) -timeout 0 -run 'TestRadioSeeds|EveryThinRadio' ./field-tests/week ./node/internal/transport/radio
 	-$(STAGE) field-net-seeds env NET_SEEDS=300 COMPANY=all $(TEST) -timeout 0 -v -run 'TestNetSeeds|TestCompany' ./field-tests/week
 	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
@@ -220,7 +220,7 @@ field: go
 	-$(STAGE) field-install sh -c 'sh .ci/setup images && $(TEST) -tags field -timeout 0 -v ./field-tests/install/...'
 	-$(STAGE) field-browsers sh -c 'sh .ci/setup browsers && $(TEST) -tags field -timeout 20m -v ./field-tests/browser/engines'
 	-$(STAGE) field-calls $(TEST) -tags field -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
-	-$(STAGE) field-modems sh -c 'sh .ci/setup radios && $(TEST) -tags field -timeout 30m -parallel 5 -v -run "Direwolf|RealTime" ./node/internal/modem ./field-tests/modems/nodes'
+	-$(STAGE) field-modems sh -c 'sh .ci/setup radios && $(TEST) -tags field -timeout 30m -parallel 5 -v -run "Direwolf|RealTime" ./node/internal/transport/modem ./field-tests/modems/nodes'
 	-$(STAGE) field-cameras $(TEST) -tags field -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
 	-$(STAGE) field-rtsp $(TEST) -tags field -v -run RTSP ./field-tests/live
 	-$(STAGE) field-live $(TEST) -tags field -timeout 0 -v -run Voice ./field-tests/live

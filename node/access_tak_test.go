@@ -19,7 +19,7 @@ import (
 	"outrider/atak"
 	"outrider/atak/enrol"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A takDevice has a user's credentials for the three TAK ports.

@@ -16,7 +16,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A persona is one kind of caller.

@@ -10,13 +10,13 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
-	"outrider/node/internal/access"
-	"outrider/node/internal/apitoken"
-	"outrider/node/internal/credentials"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/linking"
-	"outrider/node/internal/obligations"
-	"outrider/node/internal/pocket"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/access"
+	"outrider/node/internal/identity/apitoken"
+	"outrider/node/internal/identity/credentials"
+	"outrider/node/internal/identity/linking"
+	"outrider/node/internal/messaging/obligations"
+	"outrider/node/internal/messaging/pocket"
 )
 
 func (n *member) newGuard() *access.Guard {

@@ -7,7 +7,7 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 func TestARuleForAllGroups(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 	"outrider/node/clocks"
-	"outrider/node/internal/radio"
+	"outrider/node/internal/transport/radio"
 	"outrider/node/reach"
 	"outrider/store"
 )

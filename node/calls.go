@@ -9,7 +9,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/calls"
 	"outrider/node/cameras"
-	"outrider/node/internal/rtsp"
+	"outrider/node/internal/messaging/rtsp"
 	"outrider/node/nets"
 	"outrider/node/uplink"
 )

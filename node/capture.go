@@ -5,7 +5,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/capture"
+	"outrider/node/internal/admin/capture"
 )
 
 func (n *member) newEraser() *capture.Eraser {

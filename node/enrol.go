@@ -9,7 +9,7 @@ import (
 	"outrider/node/admin"
 	"outrider/node/api"
 	"outrider/node/home"
-	"outrider/node/internal/invitation"
+	"outrider/node/internal/identity/invitation"
 	"outrider/node/internal/joining"
 	"outrider/node/reach"
 	"outrider/node/rules"

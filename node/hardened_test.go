@@ -10,7 +10,7 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/warden/wardentest"
 	"outrider/store/keep"
 )

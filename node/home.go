@@ -11,7 +11,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/control"
 	"outrider/node/home"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/node/page"
 	"outrider/node/rules"
 	"outrider/offline/policy"

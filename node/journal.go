@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/node/fleet/boot"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // journalRetry is the pause between attempts to start the store's journal.

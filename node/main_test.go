@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/identity/kdf"
 	"outrider/node/admin"
 	"outrider/node/home"
-	"outrider/node/internal/hometest"
+	"outrider/node/internal/base/hometest"
 	"outrider/offline/deeplink"
 )
 

@@ -9,7 +9,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/config"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/deeplink"
 )
 

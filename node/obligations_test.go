@@ -9,7 +9,7 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // founder is a client in the session of the node's first user.

@@ -13,7 +13,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/config"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/rules"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"

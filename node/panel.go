@@ -5,8 +5,8 @@ import (
 
 	"outrider/mesh/here"
 	"outrider/mesh/identity"
-	"outrider/node/internal/hosthelper"
-	"outrider/node/internal/panel"
+	"outrider/node/internal/admin/hosthelper"
+	"outrider/node/internal/admin/panel"
 )
 
 func (n *member) newPanel() *panel.Panel {

@@ -16,7 +16,7 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // phone is a client on another machine, with a cookie or without.

@@ -7,9 +7,9 @@ import (
 	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/packetradio"
-	"outrider/node/internal/silence"
-	"outrider/node/internal/textbridge"
+	"outrider/node/internal/messaging/textbridge"
+	"outrider/node/internal/transport/packetradio"
+	"outrider/node/internal/transport/silence"
 )
 
 func (n *Node) openSilence() *silence.Service {

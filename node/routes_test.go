@@ -13,8 +13,8 @@ import (
 	"outrider/atak/enrol"
 	"outrider/node/api"
 	"outrider/node/config"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/openapi"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/httpapi/openapi"
 	"outrider/offline/policy"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"outrider/node/admin"
 	"outrider/node/config"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 )
 
 // Two keyboards write one name in two forms of Unicode: that is one person.

@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A botNode hosts Alice, who is logged in, and a bot that has only a token.

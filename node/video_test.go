@@ -16,7 +16,7 @@ import (
 	"outrider/field-tests/wait"
 	"outrider/node/api"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // An ffmpegRun counts the red pixels that it writes.

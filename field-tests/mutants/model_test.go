@@ -29,12 +29,12 @@ var pastFaults = []pastFault{
 
 // siteFaults bring back faults of release 3, in which something between two sites was believed.
 var siteFaults = []pastFault{
-	{"distant archive", "node/internal/archivefeed/sender.go", "s.listDue(now, sn.ledger.backlog(s), p)", "false", "unarchived:"},
+	{"distant archive", "node/internal/admin/archivefeed/sender.go", "s.listDue(now, sn.ledger.backlog(s), p)", "false", "unarchived:"},
 	{"archive in the middle", "node/chat/delivery/files.go", "agent.Carries(root)", "false", "late:"},
 	{"core rolled back", "node/uplink/verify.go", "!st.Up", "true", "late:"},
 	{"core emptied", "offline/coresync/service.go", "!errors.Is(err, errStreamReplaced)", "true", "late:"},
 	{"core damages a waiting file", "offline/coresync/servicefiles.go", "err == nil && q.Again", "false", "(late|unarchived):"},
-	{"gateways parted", "node/internal/gateway/liveness.go", "len(hops) == 0", "true", "late:"},
+	{"gateways parted", "node/internal/transport/gateway/liveness.go", "len(hops) == 0", "true", "late:"},
 	{"full disk", "mesh/internal/files/space.go", "!st.refused && !quotaUsed", "true", "(overclaimed|unexplained):"},
 	{"deaf to multicast", "mesh/internal/broadcast/confirm.go", "e.redundant.Missing || len(e.redundant.To) > 0", "false", "late:"},
 }

@@ -13,8 +13,8 @@ var layers = []struct {
 	patterns []string
 }{
 	{"libraries", []string{"mesh/...", "store/...", "media/...", "atak/...", "offline/..."}},
-	{"base", []string{"node/chat/...", "node/home/...", "node/board", "node/config/...", "node/lang"}},
-	{"HTTP", []string{"node/internal/httpd/...", "node/api/wire", "node/api/listen", "node/api/squeeze"}},
+	{"base", []string{"node/internal/base/*", "node/chat/...", "node/home/...", "node/board", "node/config/...", "node/lang", "node/warden"}},
+	{"HTTP", []string{"node/internal/httpapi/*", "node/api/wire", "node/api/listen", "node/api/squeeze"}},
 	{"features", []string{"node/*"}},
 	{"wiring", []string{"node", "node/outrider/..."}},
 }
@@ -43,12 +43,11 @@ func layerOf(path string) (layer int, pattern string) {
 	return layer, pattern
 }
 
-// mayReach reports whether who may depend on dep, directly or not. Any layer of the node may use
-// a package of node/internal that no pattern names: what that package reaches counts instead.
+// mayReach reports whether who may depend on dep, directly or not.
 func mayReach(who, dep string) bool {
 	own, _ := layerOf(who)
-	other, pattern := layerOf(dep)
-	return other <= own || inTree(who, "node") && inTree(dep, "node/internal") && pattern == "node/*"
+	other, _ := layerOf(dep)
+	return other <= own
 }
 
 // testHelper says whether a package exists for tests only (storetest, clatest), by its name.
@@ -96,17 +95,34 @@ func TestLayerRules(t *testing.T) {
 	}{
 		{"store/internal/new", "mesh/identity", true},
 		{"mesh/internal/new", "node/lang", false},
-		{"mesh", "node/internal/new", false},
-		{"node/chat/users", "node/internal/new", true},
-		{"node/chat/users", "node/internal/httpd", false},
-		{"node/chatter", "node/internal/httpd", true},
-		{"node/internal/httpd", "node/api", false},
-		{"node/internal/new", "node/admin", true},
-		{"node/internal/new", "node", false},
+		{"mesh", "node/internal/base/new", false},
+		{"node/chat/users", "node/internal/base/new", true},
+		{"node/chat/users", "node/internal/transport/new", false},
+		{"node/internal/base/new", "node/api/wire", false},
+		{"node/internal/httpapi/new", "node/internal/admin/new", false},
+		{"node/chat/users", "node/internal/httpapi/httpd", false},
+		{"node/chatter", "node/internal/httpapi/httpd", true},
+		{"node/internal/httpapi/httpd", "node/api", false},
+		{"node/internal/admin/new", "node/admin", true},
+		{"node/internal/admin/new", "node", false},
 		{"node/outrider/internal/new", "node", true},
 	} {
 		if got := mayReach(c.who, c.dep); got != c.allowed {
 			t.Errorf("%s may reach %s: %v", c.who, c.dep, got)
+		}
+	}
+}
+
+func TestInternalPackagesHaveASubject(t *testing.T) {
+	subjects := []string{"admin", "base", "httpapi", "identity", "messaging", "transport"}
+	// These features each connect several subjects for package node.
+	acrossSubjects := []string{"directory", "joining", "listeners", "monitor", "timekeeper"}
+	for _, p := range packages(t) {
+		path, internal := strings.CutPrefix(short(p.ImportPath), "node/internal/")
+		subject, _, nested := strings.Cut(path, "/")
+		sorted := nested && slices.Contains(subjects, subject)
+		if internal && !sorted && !slices.Contains(acrossSubjects, path) {
+			t.Errorf("node/internal/%s has no subject, want it below one of %v", path, subjects)
 		}
 	}
 }

@@ -205,7 +205,7 @@ const (
 	LabelFleetPurge Label = "fleet-purge"    // from a node key's seed
 )
 
-// What gateways and the nodes that they serve tell each other (node/internal/gateway).
+// What gateways and the nodes that they serve tell each other (node/internal/transport/gateway).
 const (
 	DomainGateway Domain = "gateway-note" // by a node; also HPKE info of a grant
 
@@ -214,7 +214,7 @@ const (
 	LabelGatewayShare Label = "gateway-share" // SHA-256 prefix of a gateway and a tag
 )
 
-// What a node and an archive user's device derive from their shared secret (node/internal/archivefeed).
+// What a node and an archive user's device derive from their shared secret (node/internal/admin/archivefeed).
 const (
 	LabelFeedSeal  Label = "archive-feed-seal"  // from the shared secret
 	LabelFeedTag   Label = "archive-feed-tag"   // HMAC prefix

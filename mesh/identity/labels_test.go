@@ -18,7 +18,7 @@ var writtenOut = map[string]string{
 	"bundle": "mesh/bundle", "purge": "mesh/bundle", "serial": "mesh/bundle", "root": "mesh/reconcile", "announcement": "mesh/announce", "gossip-directions": "mesh/gossip", "gossip-stream": "mesh/gossip", "gossip-confirm": "mesh/gossip",
 	"vault-page": "store/vault", "vault-anchor": "store/vault", "admin-keys": "node/admin", "service-wrap": "node/chat/internal/chat",
 	"call-commit": "media/agree", "call-secret": "media/agree", "call-sender": "media/agree", "call-code": "media/agree",
-	"device-link": "node/internal/linking", "topic": "media/cascade", "probe": "node/internal/radio", "backup": "offline/backup", "ledger-box": "node/uplink", "ledger-purge": "node/uplink", "core-purge": "offline/coresync",
+	"device-link": "node/internal/identity/linking", "topic": "media/cascade", "probe": "node/internal/transport/radio", "backup": "offline/backup", "ledger-box": "node/uplink", "ledger-purge": "node/uplink", "core-purge": "offline/coresync",
 }
 
 // TestLabels holds what keeps signatures and keys apart: one table of labels, all

@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
-	"outrider/node/internal/credentials"
+	"outrider/node/internal/identity/credentials"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
 )

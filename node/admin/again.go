@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/credentials"
+	"outrider/node/internal/identity/credentials"
 )
 
 // AddUser creates a user on this node, or issues a join link. If u.Again is set, the link gives

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 )
 
 func TestCodesEndAndAreFew(t *testing.T) {

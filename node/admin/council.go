@@ -10,7 +10,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"

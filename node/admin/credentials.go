@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/credentials"
+	"outrider/node/internal/identity/credentials"
 )
 
 // Credentials lists a user's setup code and recovery copy on this node, and their devices on all nodes.

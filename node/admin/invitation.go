@@ -8,8 +8,8 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/invitation"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/identity/invitation"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 )

@@ -17,7 +17,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 	"outrider/offline/typed"

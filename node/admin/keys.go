@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"

@@ -11,7 +11,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/home"
-	"outrider/node/internal/hometest"
+	"outrider/node/internal/base/hometest"
 	"outrider/offline/deeplink"
 )
 

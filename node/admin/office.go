@@ -12,8 +12,8 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/roster"
 )
 

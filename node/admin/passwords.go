@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/deeplink"
 )
 

@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // AccountService gives users access to their keys on this node: it sets the first password with

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Admins is the service behind AdminRoutes: the list of admins, the network's recovery sheet,

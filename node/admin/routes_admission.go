@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Admin is the service that admits, renews and revokes members. [Office] implements it. Calls

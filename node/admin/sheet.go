@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/store/keep"

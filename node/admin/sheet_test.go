@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/deeplink"
 )
 

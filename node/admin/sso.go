@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/home"
-	"outrider/node/internal/sso"
+	"outrider/node/internal/identity/sso"
 	"outrider/node/warden"
 	"outrider/offline/roster"
 	"outrider/offline/typed"

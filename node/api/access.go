@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // lockPage locks a browser's session as inactivity does: unlike a logout, it lets a live position go on.

@@ -11,7 +11,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // fakeAccounts has one good code, "AAAAA", for Bob, and Alice's password.

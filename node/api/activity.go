@@ -9,8 +9,8 @@ import (
 
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Observe reports, in full detail, each admitted request that can change something.

@@ -8,7 +8,7 @@ import (
 	"outrider/node/api/find"
 	"outrider/node/api/talk"
 	"outrider/node/api/transfers"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // The handlers of release 2 work with their caller's functions, and return what the router writes.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 func (n *fakeNode) Revoke(_ context.Context, r NewRevocation) (Revoked, error) {

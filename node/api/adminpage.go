@@ -5,8 +5,8 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/console"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // ServeConsole adds the endpoints for the admin page's session, two-factor authentication and

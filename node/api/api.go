@@ -38,9 +38,9 @@ import (
 	"outrider/node/archive"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
-	"outrider/node/internal/access"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/access"
 	"outrider/node/live"
 )
 

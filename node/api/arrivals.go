@@ -12,7 +12,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 const maxWaitSeconds = 60

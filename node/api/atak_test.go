@@ -8,7 +8,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 type fakeATAK struct {

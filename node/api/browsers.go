@@ -12,10 +12,10 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/access"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/apitoken"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/access"
+	"outrider/node/internal/identity/apitoken"
 )
 
 // browsers restores remembered sessions after a restart, with the same cookie, expiry and lock.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/apitoken"
+	"outrider/node/internal/identity/apitoken"
 )
 
 func TestRestartExtendsNoSession(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Standing is what the network says about a user now. It decides which routes they may use.

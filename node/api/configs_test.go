@@ -9,8 +9,8 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/rules"
 )
 

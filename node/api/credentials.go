@@ -8,8 +8,8 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/credentials"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/credentials"
 )
 
 // ServeCredentials adds the list of a user's credentials: the API's logins, and those of

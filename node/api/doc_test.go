@@ -42,7 +42,7 @@ func TestDocumentIsComplete(t *testing.T) {
 		}
 	}
 	var code string
-	for _, files := range []string{"*.go", "listen/*.go", "../internal/httpd/*.go", "../internal/apierr/*.go", "../*/routes*.go", "../internal/*/routes.go"} {
+	for _, files := range []string{"*.go", "listen/*.go", "../internal/httpapi/httpd/*.go", "../internal/httpapi/apierr/*.go", "../*/routes*.go", "../internal/*/routes.go", "../internal/*/*/routes.go"} {
 		code += textOf(t, files)
 	}
 	words := map[string][]string{

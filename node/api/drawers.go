@@ -9,7 +9,7 @@ import (
 
 	"outrider/node/api/drawers"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // drawerRoutes adds the endpoints that upload and download a conversation's saved files (its

@@ -10,7 +10,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // streams are the open event streams, which are bounded.

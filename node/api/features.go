@@ -19,7 +19,7 @@ import (
 	"outrider/node/border"
 	"outrider/node/calls"
 	"outrider/node/cameras"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 	"outrider/node/linkpreview"
 	"outrider/node/mail"
 	"outrider/node/maps"

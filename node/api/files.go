@@ -17,8 +17,8 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/folder"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // fileRoutes move files, which may take hours: the session at a page then stays.

@@ -6,8 +6,8 @@ import (
 
 	"outrider/node/api/listen"
 	"outrider/node/api/whip"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // answerPolicy is the content policy of answers, which are data: should a

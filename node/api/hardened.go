@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // browserMarkAge is the lifetime of httpd.BrowserCookie, in seconds. Each login renews it.

@@ -16,9 +16,9 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/calls"
 	"outrider/node/chat"
-	"outrider/node/internal/emergency"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/emergency"
 )
 
 // A Hub keeps the newest events of every unlocked user, and of the node, in

@@ -10,7 +10,7 @@ import (
 	"outrider/node/api/uploads"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // uploadPartGrace is how long the web app's inactivity lock stays suspended after one part of

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // The web app locks itself when it is left open: its session ends once the user has given no

@@ -10,10 +10,10 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/access"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/credentials"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/access"
+	"outrider/node/internal/identity/credentials"
 	"outrider/offline/typed"
 )
 

@@ -19,8 +19,8 @@ import (
 	"outrider/node/api/transfers"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/fieldreport"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/fieldreport"
 	"outrider/node/live"
 )
 

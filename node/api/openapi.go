@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"sync"
 
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/openapi"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/httpapi/openapi"
 )
 
 // ServeOpenAPI adds the description of all the server's routes. It is made on first use.

@@ -9,8 +9,8 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/apitoken"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/apitoken"
 )
 
 // peopleRoutes serves the endpoints that list users and manage trust in their keys.

@@ -10,7 +10,7 @@ import (
 	"outrider/node/api/photos"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // photoRoutes adds POST /v1/photos. It parses the query and leaves the conversion to package photos.

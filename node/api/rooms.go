@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/offline/typed"
 )
 

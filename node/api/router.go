@@ -10,8 +10,8 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A Feature adds the routes of one optional capability of a node. See Config.Features.

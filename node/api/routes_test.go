@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 func field(t *testing.T, w *httptest.ResponseRecorder, path ...string) string {

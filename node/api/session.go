@@ -12,7 +12,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
-	"outrider/node/internal/apitoken"
+	"outrider/node/internal/identity/apitoken"
 )
 
 const (

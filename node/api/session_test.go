@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/apitest"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 const goodLogin = `{"user":"Alice","password":"open sesame"}`

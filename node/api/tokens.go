@@ -12,9 +12,9 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/access"
-	"outrider/node/internal/apitoken"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/access"
+	"outrider/node/internal/identity/apitoken"
 )
 
 // Tokens is what the API needs to admit a user without a password.

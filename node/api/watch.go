@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // watchLease is how long a locked page stays on watch without contact.

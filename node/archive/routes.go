@@ -11,7 +11,7 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/offline/compliance"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 	"outrider/offline/backup"
 	"outrider/store/keep"
 )

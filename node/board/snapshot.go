@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"outrider/node/internal/layout"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/backup"
 )
 

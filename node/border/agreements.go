@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/federation"
 	"outrider/offline/policy"
 )

@@ -17,7 +17,7 @@ import (
 
 	"outrider/mesh/egress"
 	"outrider/mesh/identity"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Federation makes and ends agreements with other networks. One network's admin makes an offer.

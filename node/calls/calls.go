@@ -26,7 +26,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/config"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Deps holds the parts of the node that calls depend on.

@@ -13,7 +13,7 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Service holds the operations on one-to-one calls. While calls are disabled, every method returns

@@ -30,7 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/roster"
 )
 

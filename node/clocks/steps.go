@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // minStep is the smallest jump that a comparison of two readings reports.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"outrider/mesh/announce"
-	"outrider/node/internal/radio"
 )
 
 // Our port numbers: none below 1024, no two alike. They are defaults, every
@@ -17,6 +16,7 @@ const (
 	portMesh     = 7411
 	portDatagram = 7412
 	portBorder   = 7413
+	portRadio    = 7414 // fixed by the protocol of package radio
 	portCalls    = 7420
 	portPageTLS  = 7443
 	portPage     = 7480
@@ -85,7 +85,7 @@ func (c Config) Ports() []Port {
 	}
 	t = append(t,
 		c.borderPort(),
-		Port{portBroadcast, "udp", radio.Port, anyAddr, "mesh.broadcast", c.Mesh.Broadcast != BroadcastOff && c.meshOutside(), "measures interfaces, carries bundles on shared radio channels"},
+		Port{portBroadcast, "udp", portRadio, anyAddr, "mesh.broadcast", c.Mesh.Broadcast != BroadcastOff && c.meshOutside(), "measures interfaces, carries bundles on shared radio channels"},
 		c.callPort("udp", "calls, end-to-end encrypted; open during a call"),
 		c.callPort("tcp", "voice where udp is blocked; open during a call"))
 	return slices.Concat(t, c.pagePorts(), c.atakPorts(), c.rtspPorts())

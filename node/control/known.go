@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/roster"
 	"outrider/store"
 	"outrider/store/keep"

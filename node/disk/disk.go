@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"outrider/node/home"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/store"
 	"outrider/store/keep"
 )

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/cpu"
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/machine"
+	"outrider/node/internal/base/machine"
 )
 
 // Memory that a login needs: deriveBytes for password hashing, and headroomBytes for other work

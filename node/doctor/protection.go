@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"outrider/node/internal/machine"
-	"outrider/node/internal/sandbox"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/machine"
+	"outrider/node/internal/base/sandbox"
+	"outrider/node/internal/base/storagekey"
 )
 
 func checkSandbox(context.Context, Env) []Finding { return unconfined(sandbox.Gaps()) }

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/machine"
+	"outrider/node/internal/base/machine"
 )
 
 // checkSwap reports swap through which users' unlocked keys could reach a disk.

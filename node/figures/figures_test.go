@@ -12,7 +12,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/config"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 	"outrider/store"
 )
 

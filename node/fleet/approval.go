@@ -10,7 +10,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 )
 
 var errUnapproved = &chat.Plain{Text: "this network requires a second signature: another full admin must run `outrider update approve`", Is: apierr.ErrConflict}

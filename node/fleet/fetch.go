@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 )
 
 // A download is the state of fetching the newest package's program.

@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/fileseal"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/store"
 )
 

@@ -34,7 +34,7 @@ import (
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
 	"outrider/store"

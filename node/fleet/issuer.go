@@ -19,7 +19,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/store"
 )
 

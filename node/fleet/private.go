@@ -2,7 +2,7 @@ package fleet
 
 import (
 	"outrider/mesh/identity"
-	"outrider/node/internal/nodekey"
+	"outrider/node/internal/base/nodekey"
 )
 
 // Every node reads every note, so secrets in a note are encrypted to one node with HPKE.

@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/steer"
 	"outrider/node/api/wire"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/store"
 )
 

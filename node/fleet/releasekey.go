@@ -8,7 +8,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 )
 
 var errKeyUnknown = &chat.Plain{Is: apierr.ErrConflict,

@@ -15,8 +15,8 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/sleep"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/base/storagekey"
 )
 
 // Every node carries every report. So the more nodes there are, the less often each reports,

@@ -8,7 +8,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 )
 
 // Undo stops the rollout, and orders nodes that run a version to return to their previous one.

@@ -13,7 +13,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 const (

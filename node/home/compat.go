@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/release1"
+	"outrider/node/internal/base/release1"
 )
 
 // Names of release 1: see node/COMPATIBILITY.md.

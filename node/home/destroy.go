@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/board"
-	"outrider/node/internal/layout"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/storagekey"
 	"outrider/store/keep"
 )
 

@@ -29,8 +29,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/layout"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/storagekey"
 	"outrider/store/keep"
 )
 

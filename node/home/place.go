@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 )
 
 // A data directory can be moved away and replaced by a copy while a process still runs on it.

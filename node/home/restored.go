@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/board"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 )
 
 // Restored returns when the data directory was restored from a backup or copy, or zero if it

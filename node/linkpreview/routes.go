@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the routes for link previews. The given function returns a user's value of the

@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
-	"outrider/node/internal/emergency"
+	"outrider/node/internal/messaging/emergency"
 )
 
 const maxObjectID = 512 // bytes

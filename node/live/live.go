@@ -17,8 +17,8 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/config"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/position"
 )
 

@@ -11,8 +11,8 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/position"
 )
 

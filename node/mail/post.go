@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/routing"
 	"outrider/node/chat"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 )
 
 // maxCarriers is how many carriers (nodes that took a copy) are remembered for one bundle.

@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 )
 
 func TestTracesAreBounded(t *testing.T) {

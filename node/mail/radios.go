@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 	"outrider/node/chat"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 )
 
 // Radios are a node's packet radios. They carry only files that their senders have confirmed.

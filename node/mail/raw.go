@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 )
 
 // Tags let programs on the node send and receive payloads of their own:

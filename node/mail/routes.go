@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Bundles lets local programs, such as gateways and benchmarks, send and receive their own

@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 	"outrider/node/chat"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 )
 
 var _ chat.Helm = (*Post)(nil)

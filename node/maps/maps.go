@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/node/maps/internal/layer"
 	"outrider/store/keep"
 )

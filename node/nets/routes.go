@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the routes for push-to-talk.

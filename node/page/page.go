@@ -25,7 +25,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/config"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/mdns"
 	"outrider/store/keep"
 )

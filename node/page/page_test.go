@@ -18,7 +18,7 @@ import (
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/config"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/pageca"
 	"outrider/store/keep"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A Service is the operator's interface to the web app's addresses and certificates.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/machine"
+	"outrider/node/internal/base/machine"
 )
 
 // A budget is the bytes of memory that the processing of one file may still use.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"outrider/mesh/memory"
-	"outrider/node/internal/sandbox"
+	"outrider/node/internal/base/sandbox"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"outrider/mesh/egress"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // FreshFor is how long a fix counts as the node's position. Receivers report every second.

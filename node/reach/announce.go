@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/here"
 	"outrider/mesh/identity"
 	"outrider/node/config"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // Announce opens the sockets for LAN discovery, on which this node announces itself and hears

@@ -11,8 +11,8 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
-	"outrider/node/internal/radio"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/transport/radio"
 )
 
 // A Broadcaster runs the broadcast link, as mesh.Shell does.

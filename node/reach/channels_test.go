@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
-	"outrider/node/internal/radio"
+	"outrider/node/internal/transport/radio"
 )
 
 func TestChannelContactOutlastsALink(t *testing.T) {

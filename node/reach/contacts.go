@@ -13,7 +13,7 @@ import (
 
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 	"outrider/store"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 	"outrider/store"
 )
 

@@ -14,7 +14,7 @@ import (
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
-	"outrider/node/internal/radio"
+	"outrider/node/internal/transport/radio"
 )
 
 // liveRate is the least rate of a channel on which links for calls are made, in bit/s.

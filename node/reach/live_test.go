@@ -13,7 +13,7 @@ import (
 	"outrider/media/cascade"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
-	"outrider/node/internal/radio"
+	"outrider/node/internal/transport/radio"
 )
 
 // An anchorChannel is a broadcast channel on which one neighbour is the anchor of every topic.

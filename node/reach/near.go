@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/announce"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
-	"outrider/node/internal/radio"
+	"outrider/node/internal/transport/radio"
 )
 
 const (

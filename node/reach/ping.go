@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 )
 
 // Ping times a new authenticated connection to a neighbour and one request over it.

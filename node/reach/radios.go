@@ -13,8 +13,8 @@ import (
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 	"outrider/node/config"
-	"outrider/node/internal/radio"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/transport/radio"
 )
 
 // Measure opens the interfaces for probes and broadcast, and returns what serves

@@ -39,8 +39,8 @@ import (
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 	"outrider/node/config"
-	"outrider/node/internal/radio"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
+	"outrider/node/internal/transport/radio"
 	"outrider/store"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"outrider/mesh/cla"
 	"outrider/mesh/gossip"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // dialTick is the grid on which the dialer does timed work. It skips the ticks at which nothing is due.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
-	"outrider/node/internal/radio"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/transport/radio"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/offline/policy"
 	"outrider/store/keep"
 )

@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/credentials"
+	"outrider/node/internal/identity/credentials"
 	"outrider/node/warden"
 	"outrider/offline/policy"
 )

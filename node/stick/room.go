@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/offline/carry"
 )
 

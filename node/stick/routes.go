@@ -14,7 +14,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A Carrier is the node's side of a sync with a USB drive. The drive's mesh agent runs in the

@@ -18,7 +18,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/reconcile"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/offline/carry"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/here"
 	"outrider/node/config"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 )
 
 // Networks returns a function for Deps.Networks. It uses the addresses of actual contacts, because

@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/credentials"
+	"outrider/node/internal/identity/credentials"
 )
 
 // Credentials returns the certificates and one-time passwords of the bridge b, which was created

@@ -9,7 +9,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/fieldreport"
+	"outrider/node/internal/messaging/fieldreport"
 )
 
 func itemOf(i chat.Item) atak.Item {

@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/fieldreport"
+	"outrider/node/internal/messaging/fieldreport"
 )
 
 // withSymbol converts a message for one reader, and adds the marker of a report. A message with a

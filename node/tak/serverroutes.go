@@ -3,7 +3,7 @@ package tak
 import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/offline/typed"
 )
 

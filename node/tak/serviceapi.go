@@ -6,7 +6,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/devices"
 	"outrider/node/api/wire"
-	"outrider/node/internal/credentials"
+	"outrider/node/internal/identity/credentials"
 )
 
 // Callers that outlive a bridge reach the current one through the Service.

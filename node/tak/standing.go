@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/sleep"
-	"outrider/node/internal/sso"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/identity/sso"
 )
 
 // watchTime is the longest that a revoked or frozen user stays connected.

@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/wake"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Unlocks counts the holders of each hosted user's keys: API sessions and the bridge. The keys are

@@ -5,7 +5,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the route for typing indicators. It calls onTyping when a user is typing in a

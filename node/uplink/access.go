@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/gateway"
+	"outrider/node/internal/transport/gateway"
 )
 
 // Access tells how a node reaches the core: by its own backhaul and through gateways.

@@ -9,7 +9,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/internal/gateway"
+	"outrider/node/internal/transport/gateway"
 	"outrider/offline/coresync"
 )
 

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/coresync"
 )
 

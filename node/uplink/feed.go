@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"outrider/mesh/bundle"
-	"outrider/node/internal/gateway"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/transport/gateway"
 	"outrider/offline/coresync"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // maxIdle is the longest time for which a loop without work sleeps.

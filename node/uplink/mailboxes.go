@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/coresync"
 )
 

@@ -13,7 +13,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/coresync"
 )
 

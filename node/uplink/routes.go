@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Core is the node's connection to the core, the optional servers that relay bundles between

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/offline/coresync"
 )
 

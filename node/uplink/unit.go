@@ -11,8 +11,8 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/internal/gateway"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
+	"outrider/node/internal/transport/gateway"
 	"outrider/offline/coresync"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/coresync"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/sealedlog"
+	"outrider/node/internal/base/sealedlog"
 )
 
 // auditLogFile is in the format of package sealedlog. Each record is an Entry in JSON, padded to

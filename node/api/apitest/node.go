@@ -14,8 +14,8 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // guarded is state that a test and the server use concurrently.

@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/live"
 	"outrider/node/position"
 )

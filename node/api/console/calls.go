@@ -13,8 +13,8 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/home"
-	"outrider/node/internal/credentials"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/credentials"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/invite"

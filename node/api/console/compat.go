@@ -8,7 +8,7 @@ import (
 	"outrider/node/api/internal/release2"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/warden"
 )
 

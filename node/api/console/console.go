@@ -29,9 +29,9 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/home"
-	"outrider/node/internal/access"
-	"outrider/node/internal/credentials"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/identity/access"
+	"outrider/node/internal/identity/credentials"
 	"outrider/node/warden"
 )
 

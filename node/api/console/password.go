@@ -2,7 +2,7 @@ package console
 
 import (
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 func (c *Console) passwordRoutes() (t httpd.Table) {

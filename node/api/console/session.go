@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/warden"
 )
 

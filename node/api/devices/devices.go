@@ -14,7 +14,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A Bridge manages the client certificates of the node's TAK bridge, whether the bridge is on

@@ -14,7 +14,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/lang"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/maps"
 )
 

@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/memory"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/maps"
 )
 

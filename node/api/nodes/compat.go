@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/node/api/internal/release2"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Names of release 2: see node/COMPATIBILITY.md.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Fleet is the service behind these endpoints. The methods that take a wire.NodesCall send a

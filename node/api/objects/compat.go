@@ -8,8 +8,8 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/internal/release2"
 	"outrider/node/chat"
-	"outrider/node/internal/fieldreport"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/fieldreport"
 )
 
 // Names of release 2: see node/COMPATIBILITY.md.

@@ -18,9 +18,9 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/emergency"
-	"outrider/node/internal/fieldreport"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/emergency"
+	"outrider/node/internal/messaging/fieldreport"
 )
 
 // Routes returns the endpoints of this package.

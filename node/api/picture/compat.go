@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/internal/release2"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Names of release 2: see node/COMPATIBILITY.md.

@@ -16,7 +16,7 @@ import (
 	"outrider/node/api/objects"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the endpoints of this package.

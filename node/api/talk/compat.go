@@ -7,7 +7,7 @@ import (
 	"outrider/node/api/internal/release2"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Names of release 2: see node/COMPATIBILITY.md.

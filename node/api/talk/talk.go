@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the endpoints of this package.

@@ -3,7 +3,7 @@ package transfers
 import (
 	"outrider/node/api/internal/release2"
 	"outrider/node/api/talk"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Names of release 2: see node/COMPATIBILITY.md.

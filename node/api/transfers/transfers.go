@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/steer"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the endpoints of this package.

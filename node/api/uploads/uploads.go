@@ -26,7 +26,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 )
 
 // Limits. API.md lists them.

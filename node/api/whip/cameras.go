@@ -6,7 +6,7 @@ import (
 	"outrider/media"
 	"outrider/node/api/wire"
 	"outrider/node/cameras"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // CameraRoutes returns the routes for managing and watching cameras.

@@ -6,7 +6,7 @@ import (
 	"outrider/node/api/internal/release2"
 	"outrider/node/api/listen"
 	"outrider/node/cameras"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Names of release 2: see node/COMPATIBILITY.md.

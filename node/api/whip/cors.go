@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 var crossOriginRoutes = Routes(nil)

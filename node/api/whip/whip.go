@@ -17,7 +17,7 @@ import (
 	"outrider/media/rtc"
 	"outrider/node/api/wire"
 	"outrider/node/cameras"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 const sdpType = "application/sdp"

@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // convertPause follows a conversion that has failed, for instance on a full disk.

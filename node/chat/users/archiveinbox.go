@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/internal/nodekey"
+	"outrider/node/internal/base/nodekey"
 )
 
 // ArchiveInbox returns the receiving side of an archive user's session.

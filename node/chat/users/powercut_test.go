@@ -21,7 +21,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/users"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 	"outrider/node/mail"
 	"outrider/store"
 	"outrider/store/storetest"

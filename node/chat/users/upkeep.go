@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 // An upkeepTimer schedules the service's upkeep: within a second of any activity, and otherwise at

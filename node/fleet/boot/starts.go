@@ -14,7 +14,7 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/fleet/note"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/store/keep"
 )
 

@@ -6,7 +6,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/chat/users"
-	"outrider/node/internal/access"
+	"outrider/node/internal/identity/access"
 	"outrider/node/rules"
 	"outrider/offline/roster"
 )

@@ -12,8 +12,8 @@ import (
 	"outrider/node/admin"
 	"outrider/node/clocks"
 	"outrider/node/home"
-	"outrider/node/internal/apierr"
-	"outrider/node/internal/trust"
+	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/internal/identity/trust"
 	"outrider/node/reach"
 	"outrider/offline/deeplink"
 )

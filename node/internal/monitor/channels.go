@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/radio"
+	"outrider/node/internal/transport/radio"
 	"outrider/node/reach"
 )
 

@@ -21,7 +21,7 @@ import (
 	"outrider/node/disk"
 	"outrider/node/figures"
 	"outrider/node/home"
-	"outrider/node/internal/status"
+	"outrider/node/internal/admin/status"
 	"outrider/node/reach"
 	"outrider/node/rules"
 	"outrider/node/stick"

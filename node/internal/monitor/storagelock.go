@@ -5,7 +5,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/storagekey"
 )
 
 // lockWarnings warns if the policy of one of the node's users requires a storage lock that the

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // Routes returns the routes for confirming the node's clock.

@@ -24,7 +24,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/offline/compliance"

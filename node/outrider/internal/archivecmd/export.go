@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/chat"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/offline/compliance"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/offline/compliance"
 	"outrider/offline/compliance/inquiry"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 const (

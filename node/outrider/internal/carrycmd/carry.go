@@ -22,7 +22,7 @@ import (
 
 	"outrider/node/api"
 	"outrider/node/api/wire"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/space"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/stick"

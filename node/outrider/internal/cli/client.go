@@ -20,7 +20,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/bulk"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 )
 
 const (

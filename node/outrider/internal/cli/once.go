@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"time"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 )
 
 const (

@@ -3,8 +3,8 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"outrider/node/internal/layout"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/storagekey"
 )
 
 // CodeStorageLocked is the error code of a node whose storage is locked.

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/config"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/store/keep"

@@ -2,8 +2,8 @@ package datadir
 
 import (
 	"outrider/node/config"
-	"outrider/node/internal/layout"
-	"outrider/node/internal/space"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/space"
 	"outrider/node/outrider/internal/cli"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 )
 
 // maxSystemUID is the highest user ID that distributions give to a service's account.

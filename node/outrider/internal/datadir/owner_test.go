@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 )
 
 // A service cannot keep a command root by replacing its encrypted directory.

@@ -9,7 +9,7 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/cli"
 )
 

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/doctor"
-	"outrider/node/internal/machine"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/machine"
+	"outrider/node/internal/base/sleep"
 )
 
 // swapCheckInterval is how often swap is checked, since it can be enabled at any time.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/doctor"
-	"outrider/node/internal/machine"
+	"outrider/node/internal/base/machine"
 )
 
 const lockEnv = "OUTRIDER_TEST_LOCK"

@@ -14,8 +14,8 @@ import (
 
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/storagekey"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/web"
 	"outrider/offline/deeplink"

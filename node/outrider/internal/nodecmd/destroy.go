@@ -14,7 +14,7 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/home"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"

@@ -15,7 +15,7 @@ import (
 
 	"outrider/node/fleet/boot"
 	"outrider/node/home"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/node/outrider/internal/cli"
 )
 

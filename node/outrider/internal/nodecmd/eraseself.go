@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/config"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/provision"
 )

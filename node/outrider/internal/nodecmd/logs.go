@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/report"
 )

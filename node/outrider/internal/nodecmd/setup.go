@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"rsc.io/qr"
 
-	"outrider/node/internal/hosthelper"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/admin/hosthelper"
+	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/backupcmd"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"

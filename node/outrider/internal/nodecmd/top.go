@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/sleep"
+	"outrider/node/internal/base/sleep"
 	"outrider/node/outrider/internal/cli"
 )
 

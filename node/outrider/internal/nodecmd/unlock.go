@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"outrider/node/home"
-	"outrider/node/internal/layout"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/lockedpage"

@@ -20,7 +20,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/home"
-	"outrider/node/internal/machine"
+	"outrider/node/internal/base/machine"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"

@@ -7,7 +7,7 @@ import (
 	"outrider/atak/feed"
 	"outrider/node/config"
 	"outrider/node/home"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 )
 
 // SecretFiles returns the paths of the credentials that the settings name: for the core, for

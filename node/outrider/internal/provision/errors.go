@@ -9,7 +9,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/home"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/setup"
 	"outrider/offline/deeplink"

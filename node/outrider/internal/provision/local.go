@@ -14,7 +14,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/home"
-	"outrider/node/internal/layout"
+	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/report"
 	"outrider/node/web"

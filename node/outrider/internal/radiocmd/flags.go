@@ -10,8 +10,8 @@ import (
 
 	"outrider/mesh/steer"
 	"outrider/node/api/wire"
-	"outrider/node/internal/modem"
-	"outrider/node/internal/packetradio"
+	"outrider/node/internal/transport/modem"
+	"outrider/node/internal/transport/packetradio"
 	"outrider/node/outrider/internal/cli"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/modem"
+	"outrider/node/internal/transport/modem"
 	"outrider/node/outrider/internal/cli"
 )
 

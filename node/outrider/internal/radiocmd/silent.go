@@ -13,7 +13,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/home"
-	"outrider/node/internal/silence"
+	"outrider/node/internal/transport/silence"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/provision"
 )

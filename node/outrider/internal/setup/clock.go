@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/httpd"
-	"outrider/node/internal/panel"
+	"outrider/node/internal/admin/panel"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 // A ClockSetter sets the machine's clock, which needs root.

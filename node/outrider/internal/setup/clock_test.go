@@ -12,7 +12,7 @@ import (
 
 	"outrider/node"
 	"outrider/node/api/listen"
-	"outrider/node/internal/hosthelper"
+	"outrider/node/internal/admin/hosthelper"
 )
 
 type recordedClock struct{ set time.Time }

@@ -19,7 +19,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/clocks"
 	"outrider/node/config"
-	"outrider/node/internal/httpd"
+	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/page"
 	"outrider/node/web"
 )

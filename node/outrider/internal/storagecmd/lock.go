@@ -15,9 +15,9 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/home"
-	"outrider/node/internal/capture"
-	"outrider/node/internal/layout"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/admin/capture"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"

@@ -10,7 +10,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/home"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/provision"
 )

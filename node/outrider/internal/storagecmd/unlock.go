@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
-	"outrider/node/internal/storagekey"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/lockedpage"

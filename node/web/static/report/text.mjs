@@ -1,5 +1,5 @@
 // @ts-check
-// A report as text, in the format of node/internal/fieldreport, and as words for a voice radio. The page
+// A report as text, in the format of node/internal/messaging/fieldreport, and as words for a voice radio. The page
 // writes the text itself, so that a report waits in the outbox while the node is unreachable.
 import builtIn from './builtin.mjs';
 

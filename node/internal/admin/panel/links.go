@@ -1,0 +1,87 @@
+package panel
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"outrider/mesh/here"
+	"outrider/node/api/wire"
+	"outrider/node/home"
+	"outrider/node/internal/httpapi/httpd"
+)
+
+// maxCutOff limits a silence that includes the caller's own link, which the caller cannot end.
+const maxCutOff = 24 * time.Hour
+
+// ownLinks names the interfaces that the caller's connection needs.
+func (p *Panel) ownLinks(r *httpd.Request) []string {
+	if r.Local {
+		return nil
+	}
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value matches no interface
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return linksBetween(p.Addrs(), local.AddrPort().Addr().Unmap(), remote.Addr().Unmap())
+}
+
+// linksBetween returns the interfaces on the subnet of remote. The address that was called
+// decides only for a routed caller: a phone on the hotspot may call the address of the mesh's
+// interface, which must still fall silent.
+func linksBetween(addrs []here.Addr, local, remote netip.Addr) []string {
+	if remote.Zone() != "" {
+		return []string{remote.Zone()}
+	}
+	var adjacent, called []string
+	for _, a := range addrs {
+		if netip.PrefixFrom(a.IP, a.Bits).Contains(remote) {
+			adjacent = append(adjacent, a.Iface)
+		}
+		if a.IP == local {
+			called = append(called, a.Iface)
+		}
+	}
+	if adjacent == nil {
+		return called
+	}
+	slices.Sort(adjacent)
+	return slices.Compact(adjacent)
+}
+
+func (p *Panel) beginSilence(r *httpd.Request, in wire.NodeSilence) error {
+	order := wire.Silence{ForS: in.ForS}
+	if !in.OwnLink {
+		order.Except = p.ownLinks(r)
+	}
+	switch {
+	case in.OwnLink && in.ForS > int64(maxCutOff/time.Second):
+		return httpd.BadRequest("a silence that includes your own link lasts at most a day")
+	case !in.OwnLink && !r.Local && order.Except == nil:
+		return conflict("the node cannot tell which link reaches this device, and has not begun the silence", "include your own link, or connect to the node directly")
+	}
+	return p.Silence.Begin(order)
+}
+
+func (p *Panel) hotspot(r *httpd.Request) wire.NodeHotspot {
+	wifi, own := home.LoadWiFi(p.Home.Place()), p.ownLinks(r)
+	inUse := slices.ContainsFunc(p.Addrs(), func(a here.Addr) bool { return a.IP.String() == wifi.Address && slices.Contains(own, a.Iface) })
+	return wire.NodeHotspot{SSID: wifi.SSID, Passphrase: wifi.Password, InUse: inUse}
+}
+
+func (p *Panel) setHotspot(r *httpd.Request, in wire.NodeHotspotChange) (err error) {
+	if err := p.reauthenticate(r, in.Password); err != nil {
+		return err
+	}
+	switch now := p.hotspot(r); {
+	case in.On && now.SSID == "" && len(p.Silence.List()) > 0:
+		return conflict("a hotspot transmits, and the node keeps radio silence", "end the silence first")
+	case in.On:
+		r.WithoutDeadline(func() { err = p.Helper.HotspotOn(r.Context(), in.SSID, in.Passphrase) })
+	case now.InUse:
+		return conflict("this device is connected through the hotspot, and could not turn it on again", "connect another way first")
+	default:
+		r.WithoutDeadline(func() { err = p.Helper.HotspotOff(r.Context()) })
+	}
+	return err
+}
