@@ -221,6 +221,12 @@ const (
 	LabelFeedPurge Label = "archive-feed-purge" // HMAC prefix
 )
 
+// The repair notes between two devices (node/chat/internal/repair).
+const (
+	LabelRepairNote Label = "repair-note" // HPKE info; SHA-256 prefix of a note's header
+	LabelRepairMAC  Label = "repair-mac"  // HMAC prefix
+)
+
 // What the archive of a network derives (offline/compliance).
 const (
 	LabelArchiveMessage Label = "archive-message" // SHA-256 prefix of a record's message id

@@ -66,7 +66,8 @@ func (c messageRoutes) add(m *router) {
 		Summary: "Retry a message", Response: wire.Message{},
 		Text: "Tries now what the node would try later. Any part of the same encrypted bundle that the mesh does not hold yet " +
 			"is handed over; there is never a second copy. Relays, gateways and the core that have taken it are asked whether " +
-			"they still have it.\n\n" +
+			"they still have it, and its readers whether they can open it. A message with the reason `key_changed` is encrypted " +
+			"for its recipients' new keys.\n\n" +
 			"It applies to a message that has failed, or whose text or file is not delivered yet. Otherwise the response is " +
 			"`409 wrong_state`: a message that waits for keys is sent automatically.",
 	})

@@ -31,6 +31,8 @@ var refusedTexts = map[string][2]string{
 		"write again what still matters"},
 	chat.RefusedIncomplete: {"earlier messages may be missing, because you have new keys or this node was restored",
 		"ask your contacts to repeat what matters"},
+	chat.RefusedRefetching: {"not readable here, and requested from the sender again",
+		"nothing to do: it arrives when the sender is logged in and within reach"},
 	chat.RefusedSecret: {"begun with another secret for you than for the others: the program at the other end is changed or broken",
 		"it opens when another member's node has passed the right secret on; proofs has what the device signed"},
 }

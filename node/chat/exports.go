@@ -422,6 +422,8 @@ const (
 	// RefusedIncomplete means that the user has new keys or was restored, so earlier messages may be
 	// missing.
 	RefusedIncomplete = chat.RefusedIncomplete
+	// RefusedRefetching means that messages could not be opened, and were requested again.
+	RefusedRefetching = chat.RefusedRefetching
 	// RefusedOldKey means that a message arrived after this node learnt that its sender's key is
 	// revoked, replaced or expired.
 	RefusedOldKey = chat.RefusedOldKey

@@ -47,6 +47,7 @@ func ruling(st policy.State, user identity.UserID) chat.Policy {
 		NoGuests: by("guests"), NoMap: by("map"), NoTyping: by("typing"), NoLastSeen: by("last-seen"), Bot: by("bots"), BotsRead: p.BotsRead,
 		MaxFile: p.MaxFile, MaxFileBy: by("max-file"), MaxLifetime: p.MaxLifetime, PreviewTypes: p.PreviewTypes, Tag: p.Tag,
 		Compact: p.Compact == policy.On, NoCompact: p.Compact == policy.Off, TAKGateways: p.TAKGateways,
+		Hardened: st.Hardened() || st.Lost,
 	}
 }
 

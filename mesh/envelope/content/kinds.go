@@ -67,6 +67,10 @@ const (
 	// KindPacketRadio means that the device's node has a packet radio. It is not in Understood.
 	KindPacketRadio format.Type = 30
 
+	// KindRepair means that the device exchanges repair notes, by which an author learns which
+	// messages a reader lacks.
+	KindRepair format.Type = 31
+
 	TypeShortFix format.Type = 23 // a live Location in fewer bytes: see Shorten
 	TypeSaved    format.Type = 27 // Saved: a version of a saved file or text
 )
@@ -80,7 +84,7 @@ var Understood = withFileKinds(
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
 	uint64(KindBorder), uint64(KindArchiveFeed), uint64(KindReports),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
-	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact),
+	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact), uint64(KindRepair),
 )
 
 // maxSeconds is the longest duration that a body can hold, in seconds.

@@ -185,8 +185,10 @@ func (cf *confirmations) takeReceived(o *Opening, m *envelope.Opened, key string
 		return nil
 	}
 	d := r.Reader(m, cf.User)
-	// Any member can repeat a tally from before the device lost the message.
-	d.Got = d.Got || !d.Lost || o.tallied == nil || r.Sealed != nil && key == cf.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
+	// A receipt for an earlier encryption may be from before the device lost the message. Only a
+	// device that answers no repair query is believed, except in a tally, which any member can repeat.
+	current := r.Sealed != nil && key == cf.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
+	d.Got = d.Got || !d.Lost || current || (o.tallied == nil && !compares(cf.Cfg, m.User))
 	cf.noteReceipt(r, d, m.Inner.Type)
 	cf.confirmed(o, r)
 	return nil
@@ -251,7 +253,7 @@ func (cf *confirmations) NoteRead(ctx context.Context, r *history.Record) error 
 		return nil // nobody has read what is withheld
 	}
 	t := cf.hist.Begin()
-	cf.lifetimes.MarkRead(t, r)
+	cf.lifetimes.MarkDisplayed(t, r)
 	cf.receipts.ConfirmRow(t, content.TypeRead, r)
 	if err := cf.hist.Commit(ctx, t); err != nil {
 		return err

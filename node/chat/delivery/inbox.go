@@ -97,6 +97,7 @@ type inbox struct {
 	confirmations *confirmations
 	incoming      *incoming
 	presence      *Presence
+	repairs       *repairs
 
 	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 	policyWaits bool                       // a pending bundle waits for a policy change
@@ -245,6 +246,8 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		ib.takeStart(ctx, o, ev, b, m)
 	case err == nil:
 		ib.processMessage(ctx, o, ev, b, m)
+	case ib.repairs.notes.isNote(b.Header.Tag):
+		ib.repairs.notes.take(o, ev, b)
 	case errors.As(err, &joint):
 		ib.takeJoint(ctx, o, ev, b, joint)
 	case errors.As(err, &twice):
@@ -258,7 +261,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		// This is a live position, and a newer one has arrived, so it need not be resent.
 		o.done = append(o.done, ev)
 	case errors.Is(err, envelope.ErrKeyGone):
-		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
+		o.T.Finally(func(ctx context.Context) { ib.copies.askEarlierReleases(ctx, ev.Tag) })
 		o.done = append(o.done, ev)
 	case errors.Is(err, envelope.ErrTooFarAhead):
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyTooFarAhead) })
@@ -336,8 +339,8 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	case errors.Is(err, envelope.ErrNotForUs): // this user no longer watches the bundle's tag (its address)
 	case errors.Is(err, envelope.ErrNoPrekey):
 		// The prekey that decrypts this epoch start is gone. Either it was a one-time prekey
-		// and the epoch start was opened before a crash, or it was destroyed on schedule. There
-		// is no need to request a new key, because current prekeys are always published.
+		// and the epoch start was opened before a crash, or it was destroyed on schedule. Its
+		// issuer is unknown here, and finds out with a repair query.
 		ib.ackDuplicate(o, ev)
 	case errors.As(err, &wrong):
 		ib.oneSecret.Keep(o.T, wrong)
@@ -431,6 +434,7 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 	for _, r := range o.visible {
 		ib.screens.show(chat.UpdateMessage, r)
 	}
+	ib.repairs.opened(o.msgs)
 	for _, do := range o.T.Last {
 		if ib.hist.Closed() {
 			return chat.ErrLocked

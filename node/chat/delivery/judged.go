@@ -2,9 +2,7 @@ package delivery
 
 import (
 	"context"
-	"slices"
 
-	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -59,13 +57,13 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 			pr.Regrouped = true
 			continue
 		}
-		if err != nil || !pr.stranded(r) && !pr.readerMissedEpoch(ctx, r) {
+		switch {
+		case err != nil:
 			continue // unreadable rows are reported elsewhere
-		}
-		if pr.people.Outgrown(r.To().User()) {
-			err = pr.outbox.setState(ctx, r, chat.StateFailed, history.FailKeyChanged)
-		} else {
+		case pr.readerChangedRelease(r), pr.readerMissedEpoch(ctx, r):
 			err = pr.outbox.reseal(ctx, r)
+		default:
+			err = pr.nextDevices.follow(ctx, r)
 		}
 		if err != nil && !history.Quiet(err) {
 			pr.Regrouped = true // tried again with the next round
@@ -74,43 +72,13 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 	}
 }
 
-// stranded reports whether r must be re-encrypted to reach a recipient, usually because it was
-// encrypted only for devices that no longer exist.
-func (pr *progress) stranded(r *history.Record) bool {
+// readerChangedRelease reports whether r must be re-encrypted because a reader was upgraded and
+// now understands it, or was downgraded and drops its form.
+func (pr *progress) readerChangedRelease(r *history.Record) bool {
 	if pr.remarks.Updated(r) {
 		return true
 	}
-	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || r.Settled() || r.AllGot() || pr.Elapsed() >= r.Ends ||
-		r.State == chat.StateRecalled || r.SealedInVain() {
-		return false
-	}
-	if pr.tooCompact(r) {
-		return pr.epochs.Reachable(r.To())
-	}
-	if r.Kind == identity.Direct {
-		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
-	}
-	if r.Unreceipted() && pr.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered {
-		// A measured live position is not re-encrypted on a slow channel. The next position
-		// follows anyway, and all users who share positions would otherwise send new keys at
-		// once.
-		return false
-	}
-	states := r.States()
-	return slices.ContainsFunc(pr.outbox.addressees(r), func(u identity.UserID) bool {
-		st, meant := states[u]
-		return meant && st == "" && !pr.hasDevice(r, u, u) && pr.epochs.Reachable(identity.With(u)) && !pr.people.Outgrown(u)
-	}) && pr.epochs.Reachable(r.To())
-}
-
-// hasDevice reports whether r was encrypted for a device that user u still has. In r.Devices,
-// the entries of u are those whose User field equals storedAs. The caller passes u for a group
-// or room, and zero for a direct chat, whose entries name no user.
-func (pr *progress) hasDevice(r *history.Record, storedAs, u identity.UserID) bool {
-	devices := pr.Cfg.Roster.Devices(u)
-	return slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool {
-		return !d.Own && d.User == storedAs && slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID })
-	})
+	return pr.outbox.canReseal(r) && !r.AllGot() && !r.SealedInVain() && pr.tooCompact(r) && pr.epochs.Reachable(r.To())
 }
 
 // FailUnarchived marks undelivered messages as failed if they were encrypted without a required

@@ -38,6 +38,16 @@ func (lt *Lifetimes) MarkRead(t *history.Tx, r *history.Record) {
 	lt.markOriginalRead(t, r)
 }
 
+// MarkDisplayed is MarkRead for a message whose author gets a read receipt, if policy allows one.
+// The answer to a repair query may then repeat that receipt.
+func (lt *Lifetimes) MarkDisplayed(t *history.Tx, r *history.Record) {
+	allowed := r.Burn > 0 || lt.Cfg.Policies.Policy(lt.User).NoReadReceipts == ""
+	if allowed && !r.Gone {
+		r.ReadTold = true
+	}
+	lt.MarkRead(t, r)
+}
+
 // markOriginalRead is like MarkRead, but leaves an edit unseen. A running burn timer is never
 // extended.
 func (lt *Lifetimes) markOriginalRead(t *history.Tx, r *history.Record) {
@@ -243,6 +253,7 @@ func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due 
 func (lt *Lifetimes) repairLiveRow(t *history.Tx, r *history.Record) error {
 	lt.hist.Watch.Stored(r)
 	lt.remarks.Mend(t, r)
+	lt.undelivered.unfetched.note(r)
 	// The content is erased, but a crash may have come before the row's key was destroyed.
 	if r.Gone {
 		return lt.hist.ShredLeft(t, r.Msg)

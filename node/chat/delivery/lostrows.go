@@ -15,10 +15,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Damage to the store can destroy messages that were acknowledged long ago. The keyring still
-// knows which chain indexes (the authors' message numbers) were decrypted in each conversation.
-// So the authors can be asked to resend the messages that are no longer stored. Damage is
-// detected by a change of the store's generation number (chat.Numbered).
+// Damage to the store can destroy messages that were acknowledged long ago. It is detected by a
+// change of the store's generation number (chat.Numbered). The device then starts over as after a
+// restore, which makes its authors recheck their messages.
+//
+// Authors of releases 1 to 4 have to be told what is missing. The keyring still knows which chain
+// indexes (the authors' message numbers) were decrypted, and those without a row are requested.
 
 // recStoreAsked, followed by a conversation's name, names a record. The record holds the store
 // generation for which the conversation's members were last asked to resend.
@@ -29,7 +31,26 @@ const recStoreAsked = "store/asked/"
 // with the rows (the stored messages).
 var storeSeen = identity.Hash(identity.LabelKeystoreVault, []byte("store"))
 
-// Open checks whether the store's generation has changed, and if so schedules resend requests.
+// recStoreRestarted names the record of the store generation for which this device has started over.
+const recStoreRestarted = "store/restarted"
+
+// damaged reports whether the store may ever have lost rows of this user.
+func (l *lostRows) damaged() bool { return l.generation != nil }
+
+// unannounced reports whether this device has yet to start over for the latest damage.
+func (l *lostRows) unannounced() bool {
+	return l.damaged() && !bytes.Equal(l.recs.Get(recStoreRestarted), l.generation)
+}
+
+// announced records that this device has started over.
+func (l *lostRows) announced() error {
+	if !l.unannounced() {
+		return nil
+	}
+	return l.recs.PutRecord(recStoreRestarted, l.generation)
+}
+
+// Open checks whether the store's generation has changed. Call it before copies.Open.
 func (l *lostRows) Open() error {
 	n, ok := l.Cfg.Store.(chat.Numbered)
 	if !ok {
@@ -47,7 +68,7 @@ func (l *lostRows) Open() error {
 	return err
 }
 
-// askAll asks each conversation to resend the lost messages, once per store generation.
+// askAll asks authors of earlier releases to resend the lost messages, once per store generation.
 func (l *lostRows) askAll(ctx context.Context) error {
 	if l.generation == nil || l.arch.Archives() {
 		return nil
@@ -57,6 +78,9 @@ func (l *lostRows) askAll(ctx context.Context) error {
 			return nil
 		}
 		if bytes.Equal(l.recs.Get(recStoreAsked+history.RecordName(c)), l.generation) || l.outbox.mayWriteIn(c) != nil || !l.epochs.Reachable(c) {
+			continue
+		}
+		if !l.outbox.hasEarlierRelease(c) {
 			continue
 		}
 		missing, err := l.missing(c)

@@ -81,6 +81,8 @@ type outbox struct {
 	screens     *screens
 	undelivered *undelivered
 	lifetimes   *Lifetimes
+
+	tellsFetches map[identity.DeviceID]bool // the devices that are known to understand content.KindFetched
 }
 
 // Send creates and sends a message. The fill callback sets the content. Send commits the row
@@ -196,6 +198,7 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 	defer func() {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
 			ob.undelivered.track(r.Msg, r.Unsent())
+			ob.undelivered.awaitReceipts(r)
 		}
 		// The previous live position is purged. If r's bundle has already replaced it in the
 		// mesh, the agent makes no purge record.
@@ -250,7 +253,11 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if ob.Elapsed() >= r.Ends {
 		return false, nil // it will expire
 	}
-	others := ob.addressees(r)
+	others, newKey := ob.recipients(r)
+	if len(others) == 0 && len(ob.addressees(r)) > 0 {
+		// Their keys have changed while it waited for another encryption.
+		return false, ob.setState(ctx, r, chat.StateFailed, history.FailKeyChanged)
+	}
 	if len(others) == 0 && r.Kind == chat.KindRoom {
 		return false, ob.setState(ctx, r, chat.StateFailed, history.FailOutside)
 	}
@@ -291,18 +298,29 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if err != nil {
 		return false, err
 	}
+	r.ToNewKey = r.ToNewKey || newKey
 	return true, ob.storeSealed(ctx, r, sealed)
 }
 
 // storeSealed commits the encrypted bundle of a message before it is submitted, so that a retry
 // submits the same bundle.
 func (ob *outbox) storeSealed(ctx context.Context, r *history.Record, b epochs.SealedBundle) error {
+	if r.File != nil && r.File.Arrived { // that was said of the earlier blob bundle's sole reader
+		for i, d := range r.Devices {
+			r.Devices[i].File = r.CompleteOn(d)
+		}
+	}
 	r.Sealed = &b.Rec
 	r.Sole = b.Sole
 	r.Weak = ob.epochs.IsWeak(b.Rec.Epoch)
 	r.Carriers = nil
 	r.Form = b.Form
 	r.Devices = ob.withWriter(r, ob.readers(b.Rec.Epoch, r))
+	if r.File != nil {
+		r.File.Arrived = r.Sole && len(r.Devices) > 0 && r.Devices[0].File
+	}
+	r.FetchesTold = (r.FetchesTold || len(r.Past) == 0) && ob.readersTellFetches(r)
+	ob.undelivered.unfetched.note(r)
 	t := ob.hist.Begin()
 	t.AddErr(ob.undelivered.outboxOp(r.Msg, partMessage, b.Bundle))
 	if r.File != nil {
@@ -320,38 +338,6 @@ func (ob *outbox) storeSealed(ctx context.Context, r *history.Record, b epochs.S
 	t.Add(ob.hist.NameOps(r)...)
 	ob.hist.Change(t, r)
 	return ob.hist.Commit(ctx, t)
-}
-
-// readers returns the devices that are to read r in epoch e (the period of one key). It keeps
-// their receipts from an earlier encryption.
-func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.DeviceRecord) {
-	info, _ := ob.epochs.Ring.Info(e)
-	known, sealedFor := map[identity.DeviceID]history.DeviceRecord{}, map[identity.UserID]bool{}
-	for _, d := range r.Devices {
-		known[d.ID] = d
-	}
-	for i, m := range info.Members {
-		if i == info.Slot || m.Flags&envelope.MemberCompliance != 0 {
-			continue
-		}
-		d, ok := known[m.Device]
-		if !ok {
-			d = r.Device(m.User, m.Device, ob.User)
-		}
-		out = append(out, d)
-		sealedFor[d.User] = true
-	}
-	if r.Kind == identity.Direct {
-		return out
-	}
-	// A recipient without known keys gets an entry without a device. The message is encrypted
-	// again when the keys arrive; see progress.stranded.
-	for _, u := range ob.addressees(r) {
-		if !sealedFor[u] {
-			out = append(out, history.DeviceRecord{User: u})
-		}
-	}
-	return out
 }
 
 // submitAll hands the mesh agent those of a message's bundles that it does not have yet.
@@ -398,6 +384,9 @@ func (ob *outbox) setState(ctx context.Context, r *history.Record, st chat.State
 	if r.State == st && r.Fail == fail {
 		return nil
 	}
+	if r.State == chat.StateQueued || r.State == chat.StateFailed {
+		ob.undelivered.awaitReceipts(r) // it may have left the node only now
+	}
 	r.State, r.Fail = st, fail
 	if err := ob.hist.Save(ctx, r); err != nil {
 		return err
@@ -437,7 +426,7 @@ func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 		return err
 	}
 	if r.SealedInVain() && r.Sealed != nil {
-		return ob.reseal(ctx, r) // now including the archive user, or for the recipient's new key
+		return ob.reseal(ctx, r) // now including the archive user
 	}
 	if r.State == chat.StateFailed {
 		r.State, r.Fail = chat.StateQueued, ""

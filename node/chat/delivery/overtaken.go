@@ -16,7 +16,8 @@ import (
 // called the epoch start. A device that missed the bundle cannot know that it did, so the
 // author of a message watches for two signs. First, the device sends receipts in a later epoch
 // without confirming the message. Second, the device that started the epoch was revoked, so
-// that its epoch start can never be opened.
+// that its epoch start can never be opened. The first sign is needed only for readers of releases
+// 1 to 4, who answer no repair query.
 
 // maxMissedEpochReseals limits how often a message is re-encrypted because a reader missed its epoch.
 const maxMissedEpochReseals = 3
@@ -29,7 +30,7 @@ type deviceInConversation struct {
 
 // noteTallyEpoch records the epoch in which a device sent a tally (a receipt summary).
 func (pr *progress) noteTallyEpoch(m *envelope.Opened) {
-	if len(pr.undelivered.Ids) == 0 {
+	if len(pr.undelivered.Ids) == 0 || compares(pr.Cfg, m.User) {
 		return
 	}
 	info, _ := pr.epochs.Ring.Info(m.Epoch)

@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/changes"
 	"outrider/node/chat/drawer"
@@ -56,6 +57,7 @@ type Parts struct {
 	Incoming      *incoming
 	Presence      *Presence
 	Inbox         *inbox
+	Repairs       *repairs
 
 	Visibility *visibility
 	Holds      *heldReceipts
@@ -81,6 +83,8 @@ type (
 	Incoming = incoming
 	// Inbox decrypts and acknowledges arrived bundles.
 	Inbox = inbox
+	// Repairs finds the messages that readers lack, and encrypts them again.
+	Repairs = repairs
 )
 
 // Deps holds the components' dependencies on their session and on the node.
@@ -154,7 +158,11 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	}
 	u.Visibility = &visibility{Owner: own, hist: u.Hist, marks: u.Marks, rules: u.Rules}
 	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks, items: u.Items, View: d.View, Row: d.Row}
-	u.Undelivered = &undelivered{Owner: own, hist: u.Hist, Ids: map[chat.MessageID]bool{}}
+	u.Undelivered = &undelivered{
+		Owner: own, hist: u.Hist, Ids: map[chat.MessageID]bool{},
+		timers:    receiptTimers{byMessage: map[chat.MessageID]receiptTimer{}},
+		unfetched: unfetchedIndex{sets: map[identity.UserID][]deviceSet{}},
+	}
 	u.Files = &Files{
 		Owner: own, jobs: d.Jobs, pins: d.Pins, hist: u.Hist, epochs: u.Epochs,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
@@ -172,11 +180,12 @@ func (u *Parts) buildSending(own history.Owner) {
 	u.Outbox = &outbox{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
 		rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks, changes: u.Changes, rules: u.Rules, screens: u.Screens,
-		undelivered: u.Undelivered, lifetimes: u.Lifetimes,
+		undelivered: u.Undelivered, lifetimes: u.Lifetimes, tellsFetches: map[identity.DeviceID]bool{},
 	}
 	u.Progress = &progress{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, rooms: u.Rooms,
 		remarks: u.Remarks, items: u.Items, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
+		nextDevices: &nextDevices{Owner: own, hist: u.Hist, epochs: u.Epochs, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox},
 	}
 	u.FileWaits = &FileWaits{
 		Owner: own, hist: u.Hist, people: u.People, epochs: u.Epochs, marks: u.Marks, rules: u.Rules, screens: u.Screens,
@@ -225,12 +234,34 @@ func (u *Parts) buildReceiving(own history.Owner) {
 		lifetimes: u.Lifetimes, queue: u.Queue, oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations,
 	}
 	u.Presence = &Presence{Owner: own, recs: u.Recs}
+	u.buildRepairs(own)
 	u.Inbox = &inbox{
 		Owner: own, watched: u.Epochs.Watched, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board, arch: u.Arch,
 		epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, holds: u.Holds, files: u.Files,
 		lifetimes: u.Lifetimes, outbox: u.Outbox, progress: u.Progress, shares: u.Shares, queue: u.Queue, copies: u.Copies,
 		oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations, incoming: u.Incoming, presence: u.Presence,
-		pending: map[bundle.ID]chat.Arrived{},
+		repairs: u.Repairs, pending: map[bundle.ID]chat.Arrived{},
+	}
+}
+
+func (u *Parts) buildRepairs(own history.Owner) {
+	notes := &repairNotes{Owner: own, hist: u.Hist, epochs: u.Epochs, arrived: map[identity.DeviceID][]*arrivedNote{}}
+	u.Repairs = &repairs{
+		Owner: own, notes: notes, nextDevices: u.Progress.nextDevices, outbox: u.Outbox,
+		queries: &queries{
+			Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs, undelivered: u.Undelivered,
+			outbox: u.Outbox, notes: notes, devices: map[identity.DeviceID]*queriedDevice{},
+			heard: map[identity.DeviceID]time.Duration{}, rechecks: map[identity.DeviceID]recheckCount{},
+		},
+		answers: &answers{
+			Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
+			rooms: u.Rooms, marks: u.Marks, rules: u.Rules, screens: u.Screens, lifetimes: u.Lifetimes, lostRows: u.LostRows,
+			notes: notes, awaited: map[content.MessageName]request{}, costly: map[envelope.EpochID]request{},
+		},
+		resender: &resender{
+			Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: u.Rooms, screens: u.Screens, undelivered: u.Undelivered,
+			outbox: u.Outbox, progress: u.Progress, confirmations: u.Confirmations,
+		},
 	}
 }

@@ -29,6 +29,7 @@ type progress struct {
 	screens     *screens
 	undelivered *undelivered
 	outbox      *outbox
+	nextDevices *nextDevices
 
 	// heard holds, for each device, the start time (Unix ms) of the newest epoch in which the
 	// device sent a summary of receipts. An epoch is the period of one sender key.
@@ -147,6 +148,7 @@ func (pr *progress) purgedRecord(ctx context.Context, r *history.Record, id bund
 	t := pr.hist.Begin()
 	pr.delivered(t, r)
 	if err := pr.hist.Commit(ctx, t); err != nil {
+		pr.undelivered.track(r.Msg, true) // ResumeOne finds the purge again
 		return err
 	}
 	pr.screens.Changed(r)
@@ -236,11 +238,7 @@ func (pr *progress) ResumeUnsent(ctx context.Context) {
 // afterReceipt purges a message's bundles if all readers have it, and notifies the user's clients.
 func (pr *progress) afterReceipt(ctx context.Context, r *history.Record) {
 	if !r.Synced && !r.Sole && r.Sealed != nil && r.Settled() {
-		for _, b := range []*history.SealedRecord{r.Sealed, r.Blob()} {
-			if b != nil {
-				pr.outbox.PurgeOwn(ctx, *b)
-			}
-		}
+		pr.outbox.purgeBundles(ctx, r)
 	}
 	pr.screens.Changed(r)
 }

@@ -122,20 +122,43 @@ func linkedSince(roster chat.Roster, info envelope.EpochInfo, user identity.User
 		slices.ContainsFunc(roster.Devices(user), func(d chat.Device) bool { return !epochs.IsMember(info, d.ID) })
 }
 
-// repeatRecall sends the recall of a room message a second time, in the current epoch. It does
-// so only if a reader has linked a device since the epoch of the first recall began.
+// repeatRecall sends the recall of a room message again, for the readers who are not in the epoch
+// of the first recall. Those of an earlier encryption get it in that epoch. If it is gone, or if a
+// reader has linked a device since, the recall also goes in the current epoch.
 func (ob *outbox) repeatRecall(ctx context.Context, r *history.Record, sent envelope.EpochID, body []byte, ttl time.Duration) error {
-	info, _ := ob.epochs.Ring.Info(sent)
-	linked := func(m envelope.Member) bool { return linkedSince(ob.Cfg.Roster, info, m.User) }
-	if r.Kind != chat.KindRoom || !ob.rooms.Inside(r.To()) || !slices.ContainsFunc(info.Members, linked) {
+	if r.Kind != chat.KindRoom {
+		return nil
+	}
+	send := func(e envelope.EpochID) error {
+		_, err := ob.epochs.SendControl(ctx, e, content.TypeRecall, body, max(r.Prec, bundle.Priority), ttl)
+		return err
+	}
+	outside := func(info envelope.EpochInfo, devices []history.DeviceRecord) []history.DeviceRecord {
+		return slices.DeleteFunc(slices.Clone(devices), func(d history.DeviceRecord) bool { return d.ID.IsZero() || epochs.IsMember(info, d.ID) })
+	}
+	first, _ := ob.epochs.Ring.Info(sent)
+	untold := outside(first, r.Devices)
+	for _, b := range r.Past {
+		earlier, _ := ob.epochs.Ring.Info(b.Epoch)
+		rest := outside(earlier, untold)
+		if len(rest) == len(untold) || ob.epochs.Ring.Spent(b.Epoch) {
+			continue
+		}
+		if err := send(b.Epoch); err != nil {
+			return err
+		}
+		untold = rest
+	}
+	linked := slices.ContainsFunc(first.Members, func(m envelope.Member) bool { return linkedSince(ob.Cfg.Roster, first, m.User) })
+	if !ob.rooms.Inside(r.To()) || (!linked && len(untold) == 0) {
 		return nil
 	}
 	epoch, err := ob.epochAmong(ctx, r, ob.people.Others(r.To()))
 	if errors.Is(err, epochs.ErrNoKeys) || epoch == sent {
 		return nil
 	}
-	if err == nil {
-		_, err = ob.epochs.SendControl(ctx, epoch, content.TypeRecall, body, max(r.Prec, bundle.Priority), ttl)
+	if err != nil {
+		return err
 	}
-	return err
+	return send(epoch)
 }

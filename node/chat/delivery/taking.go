@@ -37,7 +37,7 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 	}
 	visible := isVisible(m.Inner.Type)
 	switch err := ib.takeContent(ctx, o, ev, b, m); {
-	case errors.Is(err, rooms.ErrBehind), errors.Is(err, errTooManyItems):
+	case errors.Is(err, rooms.ErrBehind), errors.Is(err, errTooManyItems), errors.Is(err, errRateLimited):
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
@@ -140,6 +140,9 @@ var errLate = errors.New("chat: message expired before it arrived")
 // as map objects) stored here.
 var errTooManyItems = errors.New("chat: too many items of one author")
 
+// errRateLimited means that a request has to wait, because its device was answered recently.
+var errRateLimited = errors.New("chat: a request waits for its turn")
+
 // admit applies the archive rules to a decrypted message: an archive user may not send, and
 // visible content must also be encrypted for the required archive users.
 func (ib *inbox) admit(m *envelope.Opened) error {
@@ -199,6 +202,9 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	n, err := content.ParseNeedRekey(m.Inner.Body)
 	if err != nil {
 		return err
+	}
+	if ib.copies.rateLimited(m, n) {
+		return errRateLimited
 	}
 	if n.Reason == content.RekeyCloned || n.Restored > 0 {
 		o.T.Finally(func(ctx context.Context) {

@@ -15,6 +15,9 @@ type undelivered struct {
 	hist *history.History
 
 	Ids map[chat.MessageID]bool // per message, true if a bundle still has to be submitted
+
+	timers    receiptTimers
+	unfetched unfetchedIndex
 }
 
 // Load reads the stored index of undelivered messages, and marks each for a submission attempt.
@@ -35,7 +38,25 @@ func (un *undelivered) Load() error {
 // bundles yet.
 func (un *undelivered) track(id chat.MessageID, unsent bool) { un.Ids[id] = unsent }
 
-func (un *undelivered) forget(id chat.MessageID) { delete(un.Ids, id) }
+func (un *undelivered) forget(id chat.MessageID) {
+	delete(un.Ids, id)
+	delete(un.timers.byMessage, id)
+}
+
+// awaitReceipts starts the time after which the readers of an undelivered message are asked about it.
+func (un *undelivered) awaitReceipts(r *history.Record) {
+	if _, open := un.Ids[r.Msg]; open && r.Taken() && !r.Gone && !r.Live() {
+		un.timers.start(r.Msg, un.Cfg.Clock.Elapsed())
+	}
+}
+
+// reopen adds to transaction t the changes that track a message again which had been delivered.
+func (un *undelivered) reopen(t *history.Tx, r *history.Record) {
+	if _, open := un.Ids[r.Msg]; !open {
+		t.Add(un.openOp(r, history.OpenSent))
+		t.Then(func() { un.track(r.Msg, r.Unsent()) })
+	}
+}
 
 // finish adds to transaction t the changes that stop tracking a message.
 func (un *undelivered) finish(t *history.Tx, r *history.Record) {

@@ -85,6 +85,8 @@ func (vi *visibility) StateOf(r *history.Record) chat.State {
 		return chat.StateDelivered
 	}
 	switch {
+	case r.AwaitsConsent() && vi.Elapsed() < r.Ends:
+		return chat.StateFailed
 	case r.AllRead():
 		return chat.StateRead
 	case r.AllGot():

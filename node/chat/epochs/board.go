@@ -39,6 +39,8 @@ const (
 	RecBackGiven = "back/given/"  // + device (and group): that device's last restore that this device has answered
 	RecBackSeen  = "back/seen/"   // + device (and group): that device's last restore that this device has noticed
 	RecReused    = "back/reused/" // + epoch: reused chain indexes that have yet to be reported
+
+	RecBackRechecked = "back/rechecked/" // + device: the number of this device's restore after which that author has compared all messages
 )
 
 // Save applies the given function to a copy of Back, stores the copy, and on success makes it
@@ -88,7 +90,8 @@ func (bd *Board) Doubts(r *history.Record) bool {
 	if bd.Back.Began == 0 || r.Out || r.Read || r.Gone || r.Burn == 0 || r.GotMS >= bd.Back.Began {
 		return false
 	}
-	var heard uint32
+	var heard, rechecked uint32
+	bd.recs.Read(RecBackRechecked+r.From.String(), &rechecked)
 	bd.recs.Read(HeardName(r.To(), r.By()), &heard)
-	return heard < bd.Back.At && bd.Elapsed()-bd.Back.Elapsed < int64(doubtTimeout/time.Second)
+	return max(heard, rechecked) < bd.Back.At && bd.Elapsed()-bd.Back.Elapsed < int64(doubtTimeout/time.Second)
 }

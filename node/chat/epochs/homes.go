@@ -6,6 +6,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Knowing which nodes host a message's recipients lets the mesh route it to them. Certificates
@@ -44,6 +45,9 @@ func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {
 	}
 	return nodes
 }
+
+// NodesOf returns the nodes that may host a device, or nil if they are unknown.
+func (ep *Epochs) NodesOf(d chat.Device) []identity.NodeID { return ep.nodesOf(d.User, d.ID) }
 
 // nodesOf returns the nodes that may host the device, or nil if they are unknown.
 func (ep *Epochs) nodesOf(user identity.UserID, device identity.DeviceID) []identity.NodeID {

@@ -107,8 +107,8 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 }
 
 // sealStart builds the bundles that start a large epoch by carrying its secret. Their delivery
-// is not tracked, because in a large room some member is always away. delivery/overtaken.go
-// handles devices that miss these bundles.
+// is not tracked, because in a large room some member is always away. The repair rule of
+// package delivery finds the devices that miss these bundles.
 func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
 	message := func(e envelope.EpochID, body []byte, p bundle.Precedence) {
 		b, failed := ep.sealControl(e, envelope.TypeStart, body, p, ep.Cfg.MaxTTL)

@@ -53,7 +53,7 @@ func (r *Record) Copy(shiftMS int64) (*Record, error) {
 		return c, nil
 	}
 	for i, d := range r.Devices {
-		c.Devices[i].File = r.completeOn(d)
+		c.Devices[i].File = r.CompleteOn(d)
 	}
 	f, err := content.ParseFile(r.File.Readable())
 	c.File = &FileRecord{Body: r.File.Readable(), Root: f.Seal.Blob.Root}

@@ -19,7 +19,7 @@ func (r *Record) FetchedBy() map[identity.UserID]bool {
 	by := make(map[identity.UserID]bool, len(r.Devices))
 	for _, d := range r.Devices {
 		if !d.Own {
-			by[d.User] = by[d.User] || r.completeOn(d) && (d.Fetched || d.Read)
+			by[d.User] = by[d.User] || r.CompleteOn(d) && (d.Fetched || d.Read)
 		}
 	}
 	return by

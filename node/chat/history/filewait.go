@@ -51,7 +51,7 @@ func (f *FileRecord) LostAtSender() bool {
 
 // HasAll reports whether a device has confirmed all of an outgoing message.
 func (r *Record) HasAll(device identity.DeviceID) bool {
-	return slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID == device && r.completeOn(d) })
+	return slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID == device && r.CompleteOn(d) })
 }
 
 // WrittenHere reports whether this device sent the message.

@@ -77,6 +77,10 @@ type Record struct {
 
 	Fetched bool `cbor:"110,keyasint,omitempty"` // a client of this user has confirmed that it has the message
 
+	ReadTold    bool `cbor:"150,keyasint,omitempty"` // received: a read receipt was due to its author
+	FetchesTold bool `cbor:"151,keyasint,omitempty"` // outgoing: all its readers report when a client has it
+	ToNewKey    bool `cbor:"152,keyasint,omitempty"` // outgoing: a recipient's new key got it without the user being asked
+
 	Revised *Revised `cbor:"111,keyasint,omitempty"` // the latest edit or recall, if another device made it
 	ShareMS int64    `cbor:"112,keyasint,omitempty"` // for an update of a live position, ms since its share began
 
@@ -155,9 +159,11 @@ type DeviceRecord struct {
 	// User is the device's owner, and is set only in groups. An entry with a User and a zero
 	// device ID stands for a recipient whose keys were unknown.
 	User identity.UserID `cbor:"6,keyasint,omitzero"`
-	Lost bool            `cbor:"7,keyasint,omitempty"` // in rooms: it has asked for the message again
+	Lost bool            `cbor:"7,keyasint,omitempty"` // it has lost the message, so receipts for earlier encryptions may be stale
 
 	Fetched bool `cbor:"8,keyasint,omitempty"` // a client of the device has fetched it
+	// AwaitsConsent is set if its user has a new device, which gets the message only if the sender agrees.
+	AwaitsConsent bool `cbor:"9,keyasint,omitempty"`
 }
 
 // rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.
@@ -312,7 +318,7 @@ func (r *Record) States() map[identity.UserID]chat.State {
 			continue
 		}
 		st := states[d.User]
-		if r.completeOn(d) {
+		if r.CompleteOn(d) {
 			st = chat.StateDelivered
 		}
 		if d.Read {
@@ -337,9 +343,9 @@ func (r *Record) allRecipientsIn(in ...chat.State) bool {
 	return len(states) > 0
 }
 
-// completeOn reports whether a device has the message, including its file.
-func (r *Record) completeOn(d DeviceRecord) bool {
-	return d.Got && (r.File == nil || d.File || r.Sole && r.File.Arrived)
+// CompleteOn reports whether a device has the message, including its file.
+func (r *Record) CompleteOn(d DeviceRecord) bool {
+	return d.Got && (r.File == nil || d.File || r.Sole && r.File.Arrived && d.ID == r.Devices[0].ID)
 }
 
 // Device returns a new entry of r.Devices for a device of user u. The last argument is the
@@ -461,7 +467,7 @@ func (r *Record) Count() (n, of int) {
 			continue
 		}
 		of++
-		if r.completeOn(d) {
+		if r.CompleteOn(d) {
 			n++
 		}
 	}
@@ -476,11 +482,13 @@ func (r *Record) AnyGot() bool {
 
 // Settled tells whether all readers have all of the message.
 func (r *Record) Settled() bool {
-	if r.Partial() {
+	if r.Partial() || r.AwaitsConsent() {
 		return false
 	}
 	if r.Sole {
-		return len(r.Devices) > 0 && r.Devices[0].Got && (r.File == nil || r.File.Arrived)
+		// Further entries are those of earlier encryptions.
+		allGot := !slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return !d.Got })
+		return len(r.Devices) > 0 && allGot && (r.File == nil || r.File.Arrived)
 	}
 	return len(r.Devices) > 0 && !slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool {
 		return !d.Got || r.File != nil && !d.File

@@ -150,6 +150,14 @@ func (rs *Rooms) sendOpsInEpoch(ctx context.Context, r *replica, e envelope.Epoc
 	return rs.save(ctx, r)
 }
 
+// GiveAgain makes the next message to a room bring all its operations to a device that has lost
+// some, or could not decrypt them.
+func GiveAgain(rs *Rooms, c identity.Conversation, device identity.DeviceID) {
+	if r := rs.of(c); r != nil {
+		delete(r.Given, device)
+	}
+}
+
 // directBytes is the approximate cost, in bytes, of starting a direct conversation.
 const directBytes = 2000
 

@@ -229,6 +229,13 @@ func (rs *Rooms) noteMissing(id envelope.ConversationID, m *envelope.Opened) {
 	}
 }
 
+// LacksOperations reports whether a message of an author has waited, within the last minute or two,
+// for operations of a room that this device lacks.
+func LacksOperations(rs *Rooms, c identity.Conversation, author identity.UserID) bool {
+	_, waits := rs.missing[missingKey{c.ID, author}]
+	return waits
+}
+
 // Ask requests the operations for which messages have waited too long, from one user per room. Call
 // it just after the waiting messages were retried.
 func (rs *Rooms) Ask(ctx context.Context) {

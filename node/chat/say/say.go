@@ -233,6 +233,10 @@ var sayEN = map[string]template{
 	"next_at_core":          all("The core hands it to a node that serves the recipient."),
 	"next_at_node":          all("It opens when the recipient logs in."),
 
+	"encrypted_again":        all("Times that it was encrypted again, for readers who lacked it: {n}."),
+	"readers_asked":          all("Devices that were asked whether they can open it, and have not answered: {n}."),
+	"reason_sent_to_new_key": all("A recipient got a new key before it reached them, so it was sent again to that key."),
+
 	"reason_revoked":         all("The certificates of {name} were revoked."),
 	"reason_store_full":      all("This node has no space for it."),
 	"reason_not_in_room":     all("Before it could be sent, you or all its recipients left the group or room."),
@@ -245,7 +249,7 @@ var sayEN = map[string]template{
 	"reason_expired_unread":  all("It expired with no read receipt from {name}."),
 	"reason_expired":         all("It expired before it reached {name}."),
 	"reason_archive_started": all("It was encrypted before this node knew that the network is archived."),
-	"reason_key_changed":     all("{name} no longer has the key that you verified, and nobody can open this any more."),
+	"reason_key_changed":     all("A recipient has a new key or device, and may never have had this message."),
 	"hint_revoked":           all("Recall the message; ask an admin."),
 	"hint_store_full":        all("Free space or raise the limit, then retry."),
 	"hint_no_room":           all("Retry tomorrow, or recall what is no longer needed."),

@@ -31,7 +31,7 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
 		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms,
-		presence: u.parts.Presence, index: u.index, fileWaits: u.parts.FileWaits,
+		presence: u.parts.Presence, index: u.index, fileWaits: u.parts.FileWaits, repairs: u.parts.Repairs,
 	}
 	u.indexer = &indexer{base: u.base, index: ix, screens: u.parts.Screens, jobs: s.jobs}
 	s.assembleRequests(u, key)
@@ -49,7 +49,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 	u.messages = &messages{
 		fallback: u.fallback,
 		base:     u.base, screens: p.Screens, undelivered: p.Undelivered, files: p.Files, lifetimes: p.Lifetimes,
-		outbox: p.Outbox, confirmations: p.Confirmations, views: u.views,
+		outbox: p.Outbox, confirmations: p.Confirmations, repairs: p.Repairs, views: u.views,
 	}
 	u.sender = &sender{
 		base: u.base, arch: p.Arch, remarks: p.Remarks, changes: p.Changes, rules: p.Rules, screens: p.Screens,
@@ -78,7 +78,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 	u.roomAccess = &roomAccess{base: u.base, rooms: p.Rooms, memberships: u.memberships}
 	u.notices = &notices{
 		base: u.base, recs: p.Recs, people: p.People, board: p.Board, arch: p.Arch, epochs: p.Epochs,
-		oneSecret: p.OneSecret, oldKeys: p.OldKeys, inbox: p.Inbox,
+		oneSecret: p.OneSecret, oldKeys: p.OldKeys, inbox: p.Inbox, repairs: p.Repairs,
 	}
 	u.archiveQueue = &archiveQueue{base: u.base, queue: p.Queue, archivers: &s.archivers, messages: u.messages}
 	u.logbook = &logbook{base: u.base, arch: p.Arch, remarks: p.Remarks, oldKeys: p.OldKeys}

@@ -166,6 +166,8 @@ func TestChangesGoOnlyToWhoCanUseThem(t *testing.T) {
 				next := chat.FileDraft{To: q.in}
 				q.one("A").sendMap(next, edition(0))
 				q.settle()
+				q.fetchAll("B") // otherwise it would follow B to another device
+				q.settle()
 				reader := meanwhile(q, &next)
 				q.settle()
 				q.one("A").sendMap(next, edition(1))

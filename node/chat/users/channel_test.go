@@ -331,7 +331,7 @@ func TestTalliesOfASmallRoomReplaceEachOther(t *testing.T) {
 			q.readAll("B")
 			q.rest(10 * time.Second)
 		}
-		if tallies := q.b.count() - held - len(sent); tallies != 2 {
+		if tallies := q.b.count() - q.b.repairNotes() - held - len(sent); tallies != 2 {
 			t.Errorf("%d tallies are carried", tallies)
 		}
 		q.settle()

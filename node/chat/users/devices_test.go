@@ -95,7 +95,7 @@ func TestNewDeviceStartsANewEpoch(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		first := p.da.text(p.bob, "one")
 		second := p.da.text(p.bob, "two")
-		p.settle()
+		p.bobFetches()
 		c := p.world.node("charlie").up()
 		dc := p.device(p.bob, c)
 		dc.unlock()

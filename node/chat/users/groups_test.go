@@ -36,6 +36,7 @@ func TestRestoredGroupWaitsForTheAuthor(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.settle()
+		p.beforeRepair()
 		const restore = 7
 		locked(t, p.db.session(), func(s *Session) error {
 			s.parts.Board.Back = epochs.BackRecord{At: restore, Began: s.NowMS() + 1, Elapsed: s.Elapsed()}

@@ -12,7 +12,7 @@ import (
 // still has: their authors give them again. What burned or was recalled stays
 // gone, and what is whole is not sent again.
 func TestLostRowsComeAgain(t *testing.T) {
-	scene(t, func(t *testing.T, p *pair) {
+	withAndWithoutRepair(t, func(t *testing.T, p *pair) {
 		kept := p.db.text(p.alice, "one")
 		if _, err := p.db.session().Send(t.Context(), chat.Draft{To: with(p.alice.id), Text: "burns", Burn: time.Minute}); err != nil {
 			t.Fatal(err)

@@ -20,6 +20,7 @@ type messages struct {
 	lifetimes     *delivery.Lifetimes
 	outbox        *delivery.Outbox
 	confirmations *delivery.Confirmations
+	repairs       *delivery.Repairs
 	views         *views
 	fallback      *fallback
 }
@@ -80,14 +81,14 @@ func (ms *messages) Read(ctx context.Context, id chat.MessageID) (chat.Message, 
 	return ms.act(ctx, id, ms.confirmations.NoteRead)
 }
 
-// Retry hands the same sealed bundle to the mesh again, and has the mesh verify the
-// acknowledgements of relays and of the core.
+// Retry sends a failed message again, also to a recipient's new key. For one that is on its way,
+// it has the mesh verify the acknowledgements of relays and of the core, and asks the readers.
 func (ms *messages) Retry(ctx context.Context, id chat.MessageID) (chat.Message, error) {
 	return ms.act(ctx, id, func(ctx context.Context, r *history.Record) error {
 		if r.File != nil && r.File.Lost {
 			return notNow("part of the file is damaged on this node's disk: send the file again")
 		}
-		return ms.outbox.Retry(ctx, r)
+		return ms.repairs.Retry(ctx, r)
 	})
 }
 

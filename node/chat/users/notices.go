@@ -60,6 +60,7 @@ type notices struct {
 	oneSecret *epochs.OneSecret
 	oldKeys   *delivery.OldKeys
 	inbox     *delivery.Inbox
+	repairs   *delivery.Repairs
 }
 
 // noteNewKeys knows a first login by the absence of records, so it runs before any is written.
@@ -161,5 +162,5 @@ func (nt *notices) Refused(context.Context) ([]chat.Refused, error) {
 	}
 	slices.SortFunc(out, func(a, b chat.Refused) int { return len(a.Code) - len(b.Code) })
 	losses, err := nt.losses()
-	return slices.Concat(out, nt.oneSecret.Refused(), nt.oldKeys.HeldBack(), losses), err
+	return slices.Concat(out, nt.oneSecret.Refused(), nt.oldKeys.HeldBack(), nt.repairs.Awaited(), losses), err
 }

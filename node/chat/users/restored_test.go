@@ -126,7 +126,7 @@ func TestMessageAfterARestoredFolder(t *testing.T) {
 // Both ends are restored before they meet. The first one's request is encrypted
 // to a prekey that the second has lost with its restore, so it has to ask again.
 func TestBothEndsAreRestored(t *testing.T) {
-	today(t, func(t *testing.T, p *pair) {
+	withAndWithoutRepair(t, func(t *testing.T, p *pair) {
 		p.da.text(p.bob, "before")
 		p.settle()
 		ofAlice := p.a.copyFolder()
@@ -155,8 +155,9 @@ func TestBothEndsAreRestored(t *testing.T) {
 // what was written since, also from people whom it has never heard of. What was
 // recalled since is gone.
 func TestRestoredNodeGetsItsMail(t *testing.T) {
-	today(t, func(t *testing.T, p *pair) {
+	withAndWithoutRepair(t, func(t *testing.T, p *pair) {
 		carol := p.world.user("Carol")
+		p.change(func() { carol.lacks = p.bob.lacks })
 		n := p.world.node("charlie")
 		dc := p.world.device(carol, n)
 		n.up()
@@ -249,7 +250,7 @@ func (w *world) secondBoard(d *device, c folderCopy) *device {
 // The board that was thought lost turns up. It retires, its user is told, and
 // what it had opened meanwhile comes to the other board.
 func TestOldBoardTurnsUp(t *testing.T) {
-	today(t, func(t *testing.T, p *pair) {
+	withAndWithoutRepair(t, func(t *testing.T, p *pair) {
 		p.db.text(p.alice, "before")
 		p.settle()
 		was := p.a.copyFolder()

@@ -47,7 +47,7 @@ func TestARevokedSenderIsToldAtOnce(t *testing.T) {
 func TestMailToARevokedUserFails(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		p.da.text(p.bob, "zero")
-		p.settle()
+		p.bobFetches()
 		p.b.svc.Lock(p.bob.id)
 		sent := p.da.text(p.bob, "on its way")
 		p.settle()

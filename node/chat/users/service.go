@@ -413,6 +413,9 @@ func (s *Service) sort(ev chat.Arrived, arrived map[identity.UserID][]chat.Arriv
 			arrived[user] = append(arrived[user], ev)
 			continue
 		}
+		if s.isRepairNote(user, ev) {
+			continue // it is no mail
+		}
 		w := s.waiting[user]
 		if w == nil {
 			w = make(map[bundle.ID]bool)

@@ -113,6 +113,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 	}
 	s.parts.Epochs.Ring = ring
 	s.archiveInbox.holdKey(keys.Device)
+	s.parts.Repairs.Open(keys.Device, tagKeys)
 	if ring.RolledBack() {
 		s.Cfg.Log.Error("chat: the disk lost the newest keys of a user; the others are asked for what came with them; check the disk")
 	}
@@ -124,8 +125,8 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 	if err := s.indexer.begin(ctx, s.parts.Lifetimes, s.parts.Recs.LastArrival()); err != nil {
 		return err
 	}
-	return errors.Join(s.parts.Undelivered.Load(), s.parts.Epochs.LoadWraps(), s.parts.Receipts.Load(), s.parts.Copies.Open(),
-		s.unlessFull(s.parts.LostRows.Open()), s.unlessFull(s.parts.Epochs.Watch(ctx)))
+	return errors.Join(s.parts.Undelivered.Load(), s.parts.Epochs.LoadWraps(), s.parts.Receipts.Load(), s.unlessFull(s.parts.LostRows.Open()),
+		s.parts.Copies.Open(), s.unlessFull(s.parts.Epochs.Watch(ctx)))
 }
 
 // unlessFull logs and drops a disk-full error. It is for work that is repeated later, so that a
@@ -191,7 +192,7 @@ func (s *Session) tick(ctx context.Context) {
 		return
 	}
 	defer s.mu.Unlock()
-	s.runYielding(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp)
+	s.runYielding(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp, s.repair)
 	now := s.Cfg.Clock.Elapsed()
 	if !s.parts.Hist.Closed() && now-s.schedule.minute >= time.Minute {
 		s.schedule.minute = now
@@ -295,6 +296,7 @@ func (s *Session) regroup(ctx context.Context) {
 		return
 	}
 	s.parts.Progress.Regrouped = false
+	s.parts.Repairs.DevicesChanged()
 	s.parts.Copies.Look(ctx)
 	if !s.parts.Hist.Closed() {
 		s.parts.Progress.FreeStranded(ctx)

@@ -37,7 +37,7 @@ func (f *finder) ReadRevisions(ctx context.Context, c identity.Conversation, ids
 			return r.To() != c || !f.unread(r) || revisions != nil && displayed[r.Msg] != r.Revision()
 		})
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
-			f.lifetimes.MarkRead(t, r)
+			f.lifetimes.MarkDisplayed(t, r)
 			f.receipts.ConfirmRow(t, content.TypeRead, r)
 			t.Then(func() { f.screens.Changed(r) })
 		})

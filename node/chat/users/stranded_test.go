@@ -37,7 +37,7 @@ func TestP04StrandedIsSealedAgain(t *testing.T) {
 	for _, locked := range []bool{false, true} {
 		scene(t, func(t *testing.T, p *pair) {
 			p.da.text(p.bob, "seen")
-			p.settle()
+			p.bobFetches()
 			m := p.da.text(p.bob, "on its way")
 			f := p.da.text(p.bob, "and this")
 			bob := p.anew()
@@ -61,7 +61,7 @@ func TestP04StrandedIsSealedAgain(t *testing.T) {
 func TestP04StrandedWaitsForWhoComparedTheKey(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		p.da.text(p.bob, "seen")
-		p.settle()
+		p.bobFetches()
 		old := person(t, p.da, p.bob.id)
 		if _, err := p.da.session().Trust(t.Context(), p.bob.id, old.Fingerprint, true); err != nil {
 			t.Fatal(err)
@@ -90,7 +90,7 @@ func TestP04StrandedWaitsForWhoComparedTheKey(t *testing.T) {
 func TestP04NotStranded(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		p.da.text(p.bob, "seen")
-		p.settle()
+		p.bobFetches()
 		m := p.da.text(p.bob, "x")
 		p.a.rosterChanged()
 		p.rest(2 * time.Minute)

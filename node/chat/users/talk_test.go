@@ -363,8 +363,7 @@ func TestRestoredDeviceGetsRemarks(t *testing.T) {
 		must(p.da.talk().React(t.Context(), m.ID, "!"))
 		p.settle()
 		p.b.putBack(was, true)
-		p.settle()
-		p.settle()
+		p.exchange(24 * time.Second)
 		wantSeen(t, with(p.alice.id), []*device{p.db}, "at seven [edited] !Alice")
 	})
 }

@@ -159,6 +159,7 @@ func TestRepeatedTallyDeliversNothingToARestoredDevice(t *testing.T) {
 	inSquad(t, 10, func(t *testing.T, q *squad) {
 		q.create(false, ten)
 		q.settle()
+		q.beforeRepair() // TestStaleReceiptsUndoNoRecheck has the later releases
 		c := q.one("C").node
 		early := c.copyFolder()
 		m := q.says("A", "one")

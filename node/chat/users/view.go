@@ -79,6 +79,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		return vw.incomingReason(r, m)
 	}
 	name := m.To.Name
+	if m.State == chat.StateFailed && r.AwaitsConsent() {
+		return failReason(history.FailKeyChanged, name)
+	}
 	if m.State == chat.StateDelivered && vw.lifetimes.Lapsed(r) {
 		return chat.Reason{Code: history.ReasonUnread, Text: "it expired with no confirmation that " + name + " had read it", Hint: "send it again if it still matters"}
 	}
@@ -143,6 +146,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	if vw.onlyAtGateway(m) {
 		return chat.Reason{Code: "at_gateway", Text: "the gateway has it; its recipient at the TAK server has not confirmed it", Hint: "the gateway tells you if it gives up"}
 	}
+	if r.ToNewKey && m.State != chat.StateRecalled {
+		return chat.Reason{Code: "sent_to_new_key", Text: "a recipient got a new key before it reached them, so it was sent again to that key", Hint: "verify the new key"}
+	}
 	if r.Weak && m.State != chat.StateRecalled {
 		return chat.Reason{Code: "weak_keys", Text: "it was encrypted with a long-lived key, because no newer one of " + name + " was known", Hint: "nothing to do; later messages use newer keys"}
 	}
@@ -193,7 +199,7 @@ func failReason(code, name string) chat.Reason {
 		return chat.Reason{Code: code, Text: "it was written before this node knew that the network is archived, and is not delivered without the archive",
 			Hint: "retry it, then it is archived too; or recall it"}
 	case history.FailKeyChanged:
-		return chat.Reason{Code: code, Text: name + " has another key than the one that you verified, and nobody can open this any more",
+		return chat.Reason{Code: code, Text: "a recipient has a new key or device, and may never have had this message",
 			Hint: "verify the new key, then retry: it is encrypted for that one; or recall it"}
 	case history.FailOutside:
 		return chat.Reason{Code: code, Text: "before it could go, you or all whom it was for have left " + name, Hint: "recall it"}
@@ -309,6 +315,7 @@ type views struct {
 	rules     *delivery.Rules
 	files     *delivery.Files
 	lifetimes *delivery.Lifetimes
+	repairs   *delivery.Repairs
 	hist      *history.History
 	remarks   *talk.Remarks
 	marks     *talk.Marks

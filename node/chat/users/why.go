@@ -115,7 +115,18 @@ func (vw *views) whySent(ctx context.Context, w *chat.Why, r *history.Record) {
 		fact(w, "devices_have", args{"have": m.Delivered, "n": m.Devices, "name": m.To.Name})
 	}
 	vw.tallyFact(w, r)
+	vw.repairFacts(w, r)
 	vw.reasonOf(w)
+}
+
+// repairFacts tells how often a message was encrypted again, and whether readers are being asked.
+func (vw *views) repairFacts(w *chat.Why, r *history.Record) {
+	if len(r.Past) > 0 && !r.Gone {
+		fact(w, "encrypted_again", args{"n": len(r.Past)})
+	}
+	if asked := vw.repairs.Asked(r); asked > 0 && slices.Contains(goesOn, w.Message.State) {
+		fact(w, "readers_asked", args{"n": asked})
+	}
 }
 
 // tallyFact says so where a missing tick need not mean a missing message.

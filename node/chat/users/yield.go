@@ -47,6 +47,9 @@ func (s *Session) retryPending(ctx context.Context) {
 	s.parts.Inbox.RetryPendingBetween(ctx, s.yielder(ctx))
 }
 
+// repair compares messages with their readers and authors, and yields between rows.
+func (s *Session) repair(ctx context.Context) { s.parts.Repairs.Review(ctx, s.yielder(ctx)) }
+
 // resumeUnsent continues the messages that the mesh agent does not have yet.
 func (s *Session) resumeUnsent(ctx context.Context) { s.resumeOutgoing(ctx, false) }
 

@@ -90,6 +90,10 @@ const RefusedUnsent = "unsent"
 // be missing. It has neither Count nor From.
 const RefusedIncomplete = "incomplete"
 
+// RefusedRefetching means that messages could not be opened here, and their author was asked to
+// encrypt them again.
+const RefusedRefetching = "refetching"
+
 // A Ref identifies a message in the archive by its epoch, sending device and chain index. It is
 // the same on every device.
 type Ref struct {

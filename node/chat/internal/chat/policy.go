@@ -51,6 +51,8 @@ type Policy struct {
 	// Compact treats the user as reachable only by packet radio, so messages take their compact
 	// form. NoCompact keeps the user's conversations in the standard form.
 	Compact, NoCompact bool
+	// Hardened is set in a hardened network, and while disk damage leaves that unknown.
+	Hardened bool
 
 	MaxFile      uint64        // bytes; 0: no limit
 	MaxFileBy    string        // the group that sets MaxFile

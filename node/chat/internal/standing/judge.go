@@ -63,3 +63,13 @@ func (j *Judge) Of(id identity.DeviceID) (Standing, identity.Chain) {
 // Opens tells whether a bundle of this standing is decrypted for its content. An archive
 // records what members hold back: they may have got it in time.
 func (s Standing) Opens(archive bool) bool { return s <= Replaced || archive && s == Late }
+
+// WasUnder reports whether a former device is known to have been certified by a user key. Unlike
+// Of, it answers at any time.
+func (j *Judge) WasUnder(id identity.DeviceID, userKey identity.PublicKey) bool {
+	if j.Table == nil {
+		return false
+	}
+	f, ok := j.Table.former(id)
+	return ok && len(f.chain) > 1 && f.chain[1].Key == userKey
+}

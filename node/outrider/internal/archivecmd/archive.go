@@ -534,7 +534,7 @@ func showArchive(a *cli.App, v wire.Archive, q wire.ArchiveQueue) {
 		}
 	}
 	for _, f := range v.Refused {
-		if f.Code == chat.RefusedUnsent || f.Code == chat.RefusedIncomplete {
+		if f.Code == chat.RefusedUnsent || f.Code == chat.RefusedIncomplete || f.Code == chat.RefusedRefetching {
 			continue // not about the archive: inbox list shows it
 		}
 		a.Printf("%d from", f.Count)

@@ -35,6 +35,8 @@ func heldNotes(ctx context.Context, a *cli.App, c *cli.Client, matters func(wire
 			case r.Code == chat.RefusedOldKey && matters(p):
 				a.Printf("%s from %s held back: the key was no longer valid on arrival\n", cli.Plural(r.Count, "message", "messages"), cli.Clean(p.Name))
 				a.Next("outrider inbox release %s", cli.NameFor(wire.User{Person: p}))
+			case r.Code == chat.RefusedRefetching:
+				a.Printf("%s from %s: %s\n", cli.Plural(r.Count, "message", "messages"), cli.Clean(p.Name), cli.Clean(r.Text))
 			case r.Code == chat.RefusedRemoval:
 				a.Printf("%s still reads %s: the removal came with a key that is no longer valid; a moderator has to repeat it\n", cli.Clean(p.Name), cli.Clean(r.Title))
 			}

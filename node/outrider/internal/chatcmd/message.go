@@ -187,14 +187,6 @@ otherwise English.`,
 	}
 }
 
-func RetryCmd(a *cli.App) *cobra.Command {
-	return actOnMessage(a, "retry", "Resend a message that is not delivered yet",
-		`Retry sends a queued or failed message again with the same id, so recipients
-never see it twice. If a relay, a gateway or the core has taken the message, it
-checks that they still have it, and sends it again if not. The node also does
-this by itself, at growing intervals.`)
-}
-
 func RecallCmd(a *cli.App) *cobra.Command {
 	return actOnMessage(a, "recall", "Delete a sent message for everyone",
 		`Recall deletes a message for everyone: relays drop it and the recipients'

@@ -72,7 +72,7 @@ const { fold } = text;
 
 function paint({ search, list, note, losses, news, shown }) {
   if (state.announcements.length || !news.hidden) announcements().then((m) => m.paint(news), () => {}); // the next paint tries again
-  losses.textContent = (state.archive?.refused ?? []).filter((r) => ['unsent', 'incomplete'].includes(r.code)).map((r) => t(`archive.${r.code}`, { n: r.count })).join(' ');
+  losses.textContent = (state.archive?.refused ?? []).filter((r) => ['unsent', 'incomplete', 'refetching'].includes(r.code)).map((r) => t(`archive.${r.code}`, { n: r.count, name: text.label(r.from?.[0]?.name, 64) })).join(' ');
   losses.hidden = !losses.textContent;
   const wanted = fold(search.value.trim());
   const all = state.conversations ?? [];

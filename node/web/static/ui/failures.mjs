@@ -95,12 +95,13 @@ function buttons(view, m, body, close) {
   };
   const waits = m.state === 'waiting-for-keys';
   const like = stuck().filter((x) => (x.state === 'waiting-for-keys') === waits);
-  const aside = async () => {
-    like.forEach((x) => view.acting.add(x.id));
+  const rekeyed = m.reason_code === 'key_changed' ? stuck().filter((x) => x.reason_code === m.reason_code) : [];
+  const runAll = (action, list, words) => async () => {
+    list.forEach((x) => view.acting.add(x.id));
     paint(view, body, close);
     try {
-      for (const x of like) await act('dismiss', x.id).catch((e) => { if (e.status !== 409 && e.status !== 404) throw e; }); // it went on meanwhile
-      view.outcome = t('failures.aside_done');
+      for (const x of list) await act(action, x.id).catch((e) => { if (e.status !== 409 && e.status !== 404) throw e; }); // it went on meanwhile
+      view.outcome = words;
     } catch (error) {
       view.outcome = errorText(error);
     }
@@ -114,12 +115,13 @@ function buttons(view, m, body, close) {
   return [
     h('div', { class: 'actions' },
       canRetry(m) ? button(t('details.retry'), run('retry', t('details.retried')), { kind: 'primary', iconName: 'up', disabled, 'data-focus': 'retry' }) : null,
+      rekeyed.length > 1 ? button(t('failures.new_keys', { n: rekeyed.length }), runAll('retry', rekeyed, t('details.retried')), { iconName: 'up', disabled, 'data-focus': 'new-keys' }) : null,
       canRecall(m) ? button(t('details.recall'), run('recall', t('details.recalled')), { iconName: 'recalled', disabled, 'data-focus': 'recall' }) : null,
       m.state === 'expired' && m.text ? button(t('failures.again'), () => { writeAgain(m); act('dismiss', m.id).catch(() => {}); open(); }, { kind: 'primary', iconName: 'send', 'data-focus': 'again' }) : null,
       button(t('failures.open'), open, { iconName: 'chats', 'data-focus': 'open' }),
       button(t('failures.dismiss'), run('dismiss', t('failures.dismissed')), { iconName: 'close', disabled, 'data-focus': 'dismiss' })),
     stuck().length > 1 ? h('div', { class: 'actions steps' },
       button(t('failures.previous'), step(-1), { 'data-focus': 'previous' }), button(t('failures.next'), step(1), { 'data-focus': 'next' })) : null,
-    like.length > 1 ? h('div', { class: 'actions' }, button(t(waits ? 'failures.aside_waiting' : 'failures.aside_all', { n: like.length }), aside, { kind: 'quiet', disabled, 'data-focus': 'all' })) : null,
+    like.length > 1 ? h('div', { class: 'actions' }, button(t(waits ? 'failures.aside_waiting' : 'failures.aside_all', { n: like.length }), runAll('dismiss', like, t('failures.aside_done')), { kind: 'quiet', disabled, 'data-focus': 'all' })) : null,
   ];
 }

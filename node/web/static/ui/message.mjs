@@ -39,7 +39,7 @@ export function messageItem(m) {
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
     own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author'), standing(m.from)),
     talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
-      (m.state === 'failed' || fileHeld(m) || ['late_author', 'old_key', 'unverified', 'catching_up'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
+      (m.state === 'failed' || fileHeld(m) || ['late_author', 'old_key', 'unverified', 'catching_up', 'sent_to_new_key'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
       lastLine(m)));
   return h('li', { class: own ? 'message own' : 'message', 'data-id': m.id }, bubble);
 }

@@ -1,0 +1,153 @@
+package delivery
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/repair"
+	"outrider/node/chat/receipts"
+)
+
+// receiptTimers holds the undelivered messages whose receipts are not overdue yet. All times are
+// by Clock.Elapsed.
+type receiptTimers struct {
+	byMessage map[chat.MessageID]receiptTimer
+	next      time.Duration // no timer is due before this
+}
+
+type receiptTimer struct {
+	// since is from when on a receipt could have been handled: the latest of the submission, the
+	// login, and the last time at which the message could not leave the node.
+	since time.Duration
+	check time.Duration // when to look at the message
+}
+
+// start begins to wait for a message's receipts. Most come before the row has to be read.
+func (rt *receiptTimers) start(id chat.MessageID, now time.Duration) {
+	rt.set(id, receiptTimer{since: now, check: now + repair.MinPatience})
+}
+
+func (rt *receiptTimers) set(id chat.MessageID, t receiptTimer) {
+	rt.byMessage[id] = t
+	rt.next = min(rt.next, t.check)
+}
+
+// due lists the messages to look at. The caller sets or deletes the timer of each.
+func (rt *receiptTimers) due(now time.Duration) (ids []chat.MessageID) {
+	if now < rt.next {
+		return nil
+	}
+	rt.next = chat.Never
+	for id, t := range rt.byMessage {
+		rt.next = min(rt.next, t.check)
+		if t.check <= now {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// restartStopped starts the timers of messages that could not leave the node.
+func (rt *receiptTimers) restartStopped(now time.Duration) {
+	for id, t := range rt.byMessage {
+		if t.check == chat.Never {
+			rt.start(id, now)
+		}
+	}
+}
+
+// findOverdue notes the devices whose receipts have become overdue.
+func (qs *queries) findOverdue(ctx context.Context, pause pauseFunc) error {
+	timers := &qs.undelivered.timers
+	if qs.wasIsolated && !qs.isolated() {
+		qs.wasIsolated = false
+		timers.restartStopped(qs.Cfg.Clock.Elapsed())
+	}
+	for _, id := range timers.due(qs.Cfg.Clock.Elapsed()) {
+		if err := pause(); err != nil {
+			return err
+		}
+		timer := timers.byMessage[id]
+		delete(timers.byMessage, id)
+		r, err := qs.hist.Get(id)
+		if err != nil || !qs.outbox.awaitsReceipts(r) {
+			continue // unreadable rows are reported elsewhere
+		}
+		timer.check = qs.overdueAt(r, timer.since)
+		switch {
+		case r.State == chat.StateQueued && qs.isolated() && qs.Cfg.Agent.Explain(ctx, r.Sealed.ID).Held:
+			qs.wasIsolated = true
+			timers.set(id, receiptTimer{check: chat.Never})
+		case timer.check > qs.Cfg.Clock.Elapsed():
+			timers.set(id, timer)
+		default:
+			qs.noteOverdue(r)
+		}
+	}
+	return nil
+}
+
+func (qs *queries) isolated() bool {
+	c := qs.Cfg.Agent.Contacts()
+	return c.Neighbours == 0 && !c.Core
+}
+
+// awaitsReceipts reports whether r is in the mesh, and another encryption could still be made.
+func (ob *outbox) awaitsReceipts(r *history.Record) bool {
+	return ob.canReseal(r) && r.Taken() && !r.Live() && !r.Settled() && !r.SealedInVain()
+}
+
+// overdueAt returns when the receipts of a message should have arrived.
+func (qs *queries) overdueAt(r *history.Record, since time.Duration) time.Duration {
+	path := pathTo(qs.Cfg, len(r.Devices)+1, qs.people.Others(r.To())...)
+	var delay time.Duration // by which the readers send their receipts late
+	if info, _ := qs.epochs.Ring.Info(r.Sealed.Epoch); !r.Urgent() {
+		if info.Large {
+			delay = receipts.Patience(len(info.Members))
+		}
+		if qs.epochs.ByRadio(info.Members) && !qs.Cfg.BesidePacketRadio() {
+			delay = max(delay, receipts.RadioPatience)
+		}
+	}
+	announced := !slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return !d.Got })
+	if r.File != nil && announced {
+		f, _ := content.ParseFile(r.File.Body) // its bundle was made of it, so it parses
+		delay += path.Airtime(f.Seal.Blob.Length)
+	}
+	sealed := time.Duration(r.Sealed.At) * time.Second
+	return max(max(sealed+delay, since)+path.Patience(r.Urgent()), sealed+repair.ResendPause.After(len(r.Past)))
+}
+
+// noteOverdue schedules a query to each device that owes a receipt for r, and returns those devices.
+func (qs *queries) noteOverdue(r *history.Record) (noted []*queriedDevice) {
+	owing := qs.owing(r)
+	// Where some have confirmed and many have not, those are probably just away.
+	suspicious := epochs.Few(len(owing)) || !r.AnyGot()
+	for _, id := range owing {
+		q := qs.device(id)
+		q.suspicious = q.suspicious || suspicious
+		q.urgent = q.urgent || r.Urgent()
+		q.sealed = min(q.sealed, time.Duration(r.Sealed.At)*time.Second)
+		q.attempts = 0
+		q.next = 0
+		noted = append(noted, q)
+	}
+	return noted
+}
+
+// owing lists the devices that are still entitled to r, and have not confirmed it.
+func (qs *queries) owing(r *history.Record) (ids []identity.DeviceID) {
+	entitled := qs.outbox.entitled(r)
+	for _, d := range r.Devices {
+		if !d.ID.IsZero() && !r.CompleteOn(d) && entitled(d) {
+			ids = append(ids, d.ID)
+		}
+	}
+	return ids
+}

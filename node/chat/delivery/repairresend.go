@@ -1,0 +1,197 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/internal/repair"
+	"outrider/node/chat/rooms"
+)
+
+// A resender acts on a reader's answer: it records what the reader has, and encrypts the rest again.
+type resender struct {
+	history.Owner
+	hist          *history.History
+	epochs        *epochs.Epochs
+	rooms         *rooms.Rooms
+	screens       *screens
+	undelivered   *undelivered
+	outbox        *outbox
+	progress      *progress
+	confirmations *confirmations
+}
+
+// A repairResult counts the messages for which an answer has brought progress.
+type repairResult struct{ confirmed, resent int }
+
+// A finding is what a reader's device has reported about one message.
+type finding struct {
+	repair.Entry
+	chain      repair.Chain
+	device     identity.DeviceID
+	precedence bundle.Precedence
+	recheck    bool // it overrides the device's earlier receipts
+	stalled    bool // the device has answered several queries without progress
+}
+
+// apply acts on an answer, on urgent and old messages first.
+func (rs *resender) apply(ctx context.Context, n repair.Received, stalled bool, pause pauseFunc) (result repairResult, err error) {
+	var findings []finding
+	for c, e := range n.Entries() {
+		r, err := rs.hist.Known(rs.Device, uint64(e.Sent))
+		if err != nil {
+			return result, err
+		}
+		if r != nil {
+			findings = append(findings, finding{*e, c, n.Device, r.Prec, n.Recheck(), stalled})
+		}
+	}
+	slices.SortFunc(findings, func(a, b finding) int {
+		return cmp.Or(cmp.Compare(b.precedence, a.precedence), cmp.Compare(a.Sent, b.Sent))
+	})
+	renewed := map[identity.Conversation]bool{}
+	for _, f := range findings {
+		if err := pause(); err != nil {
+			return result, err
+		}
+		if err := rs.applyFinding(ctx, f, renewed, &result); err != nil {
+			return result, err
+		}
+	}
+	return result, nil
+}
+
+func (rs *resender) applyFinding(ctx context.Context, f finding, renewed map[identity.Conversation]bool, result *repairResult) error {
+	r, err := rs.hist.Known(rs.Device, uint64(f.Sent))
+	if r == nil || !r.Out || r.Synced || r.Gone || r.BurnedOn(f.device) {
+		return err
+	}
+	i := slices.IndexFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == f.device })
+	if i < 0 {
+		return nil // it was not addressed to this device
+	}
+	before := r.Devices[i]
+	wasComplete := r.CompleteOn(before)
+	rs.record(r, &r.Devices[i], f)
+	complete := r.CompleteOn(r.Devices[i])
+	if !complete && rs.mustResend(ctx, r, r.Devices[i], f, wasComplete) {
+		result.resent++
+		return rs.resend(ctx, r, f, renewed)
+	}
+	if r.Live() || (r.Devices[i] == before && complete == wasComplete) {
+		return nil
+	}
+	if complete && !wasComplete {
+		result.confirmed++
+	}
+	return rs.save(ctx, r)
+}
+
+// record updates a device's receipts. Only a recheck takes any back, because an ordinary answer
+// may be older than they are.
+func (rs *resender) record(r *history.Record, d *history.DeviceRecord, f finding) {
+	// A reader keeps no row of a reaction or of a replaced item. For other messages an opened index
+	// proves nothing by itself, since a rollback here may have used the index twice.
+	opened := f.Status == repair.Opened && (r.Remark() || d.Got)
+	has := f.Status == repair.Stored || opened
+	hasFile := has && (opened || f.Flags&repair.Complete != 0)
+	if has || f.recheck {
+		d.Got = has
+		d.Lost = d.Lost || !has
+	}
+	if r.File != nil && (hasFile || f.recheck) {
+		d.File = hasFile
+		if r.Sole && d == &r.Devices[0] {
+			r.File.Arrived = hasFile
+		}
+	}
+	switch {
+	case !d.Got:
+		d.Read = false // d.Fetched stays: the person has had it
+	case has && f.Flags&repair.Read != 0:
+		rs.confirmations.noteReceipt(r, d, content.TypeRead)
+	case has && f.Flags&repair.Fetched != 0:
+		rs.confirmations.noteReceipt(r, d, content.KindFetched)
+	}
+}
+
+// mustResend decides whether a message that device d lacks is encrypted again now. If not, it stays
+// unconfirmed, and a later query asks about it again.
+func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history.DeviceRecord, f finding, wasComplete bool) bool {
+	if !rs.outbox.canReseal(r) || r.SealedInVain() || len(r.Past) >= maxSealings || !rs.outbox.entitled(r)(d) {
+		return false
+	}
+	if r.Sealed.Epoch != f.chain.Epoch || r.Sealed.Index != f.Index {
+		return false // it was encrypted again since the query
+	}
+	age := time.Duration(rs.Elapsed()-r.Sealed.At) * time.Second
+	rested := age >= repair.ResendPause.After(len(r.Past))
+	switch {
+	case f.Status.Unreadable(), f.Status == repair.Opened:
+		return f.recheck || rested
+	case f.Status == repair.Absent:
+		stuck := f.stalled && age >= repair.AbsentPause.After(len(r.Past)+1)
+		return f.recheck || stuck || (rested && rs.vanished(ctx, r, r.Sealed))
+	case f.Status == repair.Stored: // only its file is incomplete
+		return wasComplete || (rested && rs.vanished(ctx, r, r.Blob()))
+	}
+	return false
+}
+
+// vanished reports whether the mesh no longer has a bundle of r. A sole reader's purge does not
+// count, since that is the receipt.
+func (rs *resender) vanished(ctx context.Context, r *history.Record, b *history.SealedRecord) bool {
+	if b == nil || !b.Taken {
+		return false
+	}
+	ex := rs.Cfg.Agent.Explain(ctx, b.ID)
+	return !ex.Held && !(ex.Purged && r.Sole)
+}
+
+// resend encrypts a message again. The first of a conversation starts a new epoch, and the room's
+// operations go with it. In a large room, only a reader who lacks the newest epoch is worth that.
+func (rs *resender) resend(ctx context.Context, r *history.Record, f finding, renewed map[identity.Conversation]bool) error {
+	in := r.To()
+	var err error
+	if !renewed[in] {
+		renewed[in] = true
+		rooms.GiveAgain(rs.rooms, in, f.device)
+		err = rs.epochs.Renew(in)
+	}
+	if f.Status == repair.NoKey && rs.outbox.inNewestLargeEpoch(r) {
+		err = rs.epochs.Ring.Refresh(rs.epochs.SealedAs(in))
+	}
+	if err != nil {
+		return err
+	}
+	return rs.outbox.reseal(ctx, r)
+}
+
+func (ob *outbox) inNewestLargeEpoch(r *history.Record) bool {
+	newest, _ := ob.epochs.Ring.Newest(ob.epochs.SealedAs(r.To()))
+	return newest == r.Sealed.Epoch && ob.epochs.InLarge(r.To())
+}
+
+// save stores changed receipts.
+func (rs *resender) save(ctx context.Context, r *history.Record) error {
+	t := rs.hist.Begin()
+	rs.progress.delivered(t, r)
+	if !r.Settled() {
+		rs.undelivered.reopen(t, r)
+	}
+	if err := rs.hist.Commit(ctx, t); err != nil {
+		return err
+	}
+	if r.Sealed != nil && r.Settled() {
+		rs.outbox.purgeBundles(ctx, r) // also a sole reader's, who may have it from an earlier bundle
+	}
+	rs.screens.Changed(r)
+	return nil
+}

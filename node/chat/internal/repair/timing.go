@@ -1,0 +1,102 @@
+package repair
+
+import (
+	"time"
+
+	"outrider/node/internal/base/backoff"
+)
+
+const (
+	// MinPatience is how long the receipt of an urgent message may take on a fast path, and
+	// routinePatience that of any other.
+	MinPatience     = 8 * time.Second
+	routinePatience = 30 * time.Second
+	// On a slow path, a receipt may also take some rounds, in each of which every sender has the
+	// airtime for one receipt. Urgent receipts overdraw their share, and need a part of a round.
+	routineRounds       = 4
+	urgentRoundsDivisor = 3
+	// receiptBytes and receiptShare are those with which package airtime paces receipts.
+	receiptBytes = 450
+	receiptShare = 0.03
+
+	// minGrace is how long a reader on a fast path waits for a key that a query has overtaken. A
+	// slow path adds the airtime of wrapBytes.
+	minGrace  = 4 * time.Second
+	wrapBytes = 2000
+
+	// exchangeBytes is the airtime of a short query, its answer and their two purges.
+	exchangeBytes = 800
+	// queryShare is the part of a slow path that all queries together may take while they find nothing.
+	queryShare = 0.002
+	// minInterval is the time in which a device earns one query on a fast path.
+	minInterval = 5 * time.Second
+	// A device saves up as many queries as take burstAirtime, within these bounds.
+	burstAirtime       = time.Second
+	minBurst, maxBurst = 2, 32
+)
+
+var (
+	// QueryPause separates the queries to a device that bring no progress, and its rechecks.
+	QueryPause = backoff.Exponential{Min: 20 * time.Second, Max: 4 * time.Hour}
+	// ResendPause separates the encryptions of a message that a reader cannot open.
+	ResendPause = backoff.Exponential{Min: 10 * time.Second, Max: 24 * time.Hour}
+	// AbsentPause replaces ResendPause for a bundle that the mesh should deliver, but does not.
+	AbsentPause = backoff.Exponential{Min: time.Hour, Max: 24 * time.Hour}
+)
+
+// A Path describes the slowest radio channel on the way to a reader. The zero value is a fast path.
+type Path struct {
+	RateBps uint64
+	Senders int // the devices that share the channel
+}
+
+// Airtime returns how long some bytes occupy the path.
+func (p Path) Airtime(bytes uint64) time.Duration {
+	if p.RateBps == 0 {
+		return 0
+	}
+	return time.Duration(float64(bytes) * 8 / float64(p.RateBps) * float64(time.Second))
+}
+
+// round returns the time in which every sender can send some bytes within a share of the path.
+func (p Path) round(bytes uint64, share float64) time.Duration {
+	return time.Duration(float64(p.Airtime(bytes)) * float64(p.Senders) / share)
+}
+
+// Patience returns how long an author waits for a receipt before it sends a query.
+func (p Path) Patience(urgent bool) time.Duration {
+	round := p.round(receiptBytes, receiptShare)
+	if urgent {
+		return MinPatience + round/urgentRoundsDivisor
+	}
+	return routinePatience + round*routineRounds
+}
+
+// Grace returns how long a reader waits before it reports that it lacks a message.
+func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
+
+// A Budget is the token bucket that keeps one device's queries within queryShare. The zero value
+// is full. It is not safe for concurrent use.
+type Budget struct {
+	spent float64       // queries that are not earned back
+	at    time.Duration // when spent was last updated
+}
+
+// Wait returns how long a query has to wait for airtime. Queries for urgent messages have twice
+// the burst, so that others cannot use it up.
+func (b *Budget) Wait(now time.Duration, p Path, urgent bool) time.Duration {
+	interval := float64(max(minInterval, p.round(exchangeBytes, queryShare)))
+	b.spent = max(0, b.spent-float64(now-b.at)/interval)
+	b.at = now
+	burst := float64(min(max(burstAirtime/max(1, p.Airtime(exchangeBytes)), minBurst), maxBurst))
+	if urgent {
+		burst *= 2
+	}
+	return time.Duration(max(0, b.spent+1-burst) * interval)
+}
+
+// Spend charges one query, for which Wait has returned 0.
+func (b *Budget) Spend() { b.spent++ }
+
+// Refund takes back the charge for a query that has found a fault.
+func (b *Budget) Refund() { b.spent = max(0, b.spent-1) }

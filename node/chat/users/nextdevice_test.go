@@ -1,0 +1,151 @@
+package users
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
+)
+
+// bobFetches brings all that Alice has written to Bob's phone, and lets her know.
+func (p *pair) bobFetches() {
+	p.settle()
+	for _, m := range p.db.with(p.alice) {
+		if err := p.db.session().Fetched(p.t.Context(), []chat.MessageID{m.ID}); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	p.settle()
+}
+
+// fromSheet gives Bob a device under his old key. The lost one stays valid.
+func (p *pair) fromSheet() *device {
+	p.b.down()
+	d := p.device(p.bob, p.world.node("charlie").up())
+	d.unlock()
+	p.nodes = []*node{p.a, d.node}
+	return d
+}
+
+func TestMailFollowsThePerson(t *testing.T) {
+	file := bytes.Repeat([]byte("map"), 9000)
+	for name, c := range map[string]struct {
+		next   func(*pair) *device
+		reason string
+	}{
+		"recovery sheet": {(*pair).fromSheet, ""},
+		"reset":          {(*pair).anew, "sent_to_new_key"},
+		"reset while the sender is logged out": {func(p *pair) *device {
+			p.a.svc.Lock(p.alice.id)
+			defer p.a.restart()
+			return p.anew()
+		}, "sent_to_new_key"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scene(t, func(t *testing.T, p *pair) {
+				to := with(p.bob.id)
+				p.da.text(p.bob, "on the phone")
+				p.bobFetches()
+				p.da.send(chat.Draft{To: to, Text: "burned", Burn: time.Second})
+				p.da.send(chat.Draft{To: to, Text: "expired", TTL: time.Minute})
+				recalled := p.da.text(p.bob, "recalled")
+				order := p.da.text(p.bob, "at six")
+				must(p.da.talk().Edit(t.Context(), order.ID, "at seven"))
+				p.da.sendMap(chat.FileDraft{To: to}, file)
+				p.settle()
+				p.db.readText(with(p.alice.id), "burned")
+				must(p.da.session().Recall(t.Context(), recalled.ID))
+				p.exchange(time.Minute)
+				p.da.wantState(order.ID, chat.StateDelivered)
+
+				next := c.next(p)
+				p.exchange(30 * time.Second)
+				next.wantTexts(p.alice, "at seven", "")
+				wantFile(t, next, file, false)
+				if got := p.da.wantState(order.ID, chat.StateDelivered).Reason.Code; got != c.reason {
+					t.Errorf("the sender is told %q, want %q", got, c.reason)
+				}
+				p.a.restart()
+				p.exchange(30 * time.Second)
+				p.da.wantResent(order.ID, 1)
+			})
+		})
+	}
+}
+
+func TestTheSenderIsAskedBeforeANewKeyGetsMail(t *testing.T) {
+	for name, prepare := range map[string]func(p *pair, d *chat.Draft){
+		"hardened": func(p *pair, _ *chat.Draft) { p.a.rule(p.alice, chat.Policy{Hardened: true}) },
+		"verified": func(p *pair, _ *chat.Draft) {
+			must(p.da.session().Trust(p.t.Context(), p.bob.id, chat.Fingerprint(p.bob.id, p.bob.key.Public()), true))
+		},
+		"release 2":          func(p *pair, _ *chat.Draft) { p.change(func() { p.bob.noFetched = true }) },
+		"no read receipts":   func(p *pair, _ *chat.Draft) { p.a.rule(p.bob, chat.Policy{NoReadReceipts: "quiet"}) },
+		"it may have burned": func(_ *pair, d *chat.Draft) { d.Burn = time.Minute },
+	} {
+		t.Run(name, func(t *testing.T) {
+			scene(t, func(t *testing.T, p *pair) {
+				draft := chat.Draft{To: with(p.bob.id), Text: "at six"}
+				prepare(p, &draft)
+				agreed, other := p.da.send(draft), p.da.send(draft)
+				must(p.da.talk().Edit(t.Context(), agreed.ID, "at seven"))
+				p.settle()
+				next := p.anew()
+				p.exchange(time.Minute)
+				// Neither taking note of the new key nor a restart is consent.
+				must(p.da.session().Trust(t.Context(), p.bob.id, chat.Fingerprint(p.bob.id, p.bob.key.Public()), false))
+				p.a.restart()
+				p.exchange(time.Minute)
+				if rows := next.rows(); len(rows) != 0 {
+					t.Errorf("the new key has %d rows, want none", len(rows))
+				}
+				failures := must(p.da.session().Failures(t.Context()))
+				if len(failures) != 2 || failures[0].Reason.Code != history.FailKeyChanged {
+					t.Fatalf("failures = %+v, want both messages with %s", failures, history.FailKeyChanged)
+				}
+				must(p.da.session().Retry(t.Context(), agreed.ID))
+				p.exchange(time.Minute)
+				next.wantTexts(p.alice, "at seven")
+				p.da.wantState(agreed.ID, chat.StateDelivered)
+				p.da.wantState(other.ID, chat.StateFailed)
+			})
+		})
+	}
+}
+
+// A message is encrypted for all of a room at once, so one member's repair must leave out another's new key.
+func TestAnothersRepairGivesANewKeyNothing(t *testing.T) {
+	for _, hardened := range []bool{false, true} {
+		group(t, 3, "BC", func(t *testing.T, q *squad) {
+			a := q.one("A")
+			q.a.rule(a.user, chat.Policy{Hardened: hardened})
+			had := q.says("A", "had")
+			q.among("AB")
+			q.fetchAll("B")
+			unseen := q.says("A", "unseen")
+			q.among("AB")
+			q.a.drop(func(bundle.Header) bool { return true })
+			q.bob, q.db = q.one("B").user, q.one("B")
+			q.all[1] = q.anew()
+			q.nodes = append(q.nodes, q.one("C").node)
+			q.exchange(3 * time.Minute)
+			q.wantTexts("C", "had", "unseen")
+			if hardened {
+				q.wantTexts("B")
+				a.wantState(unseen.ID, chat.StateFailed)
+				must(a.session().Retry(t.Context(), unseen.ID))
+				q.exchange(time.Minute)
+			}
+			q.wantTexts("B", "unseen")
+			a.wantState(unseen.ID, chat.StateDelivered)
+			a.wantState(had.ID, chat.StateDelivered)
+			if slices.ContainsFunc(a.row(had.ID).Devices, func(d history.DeviceRecord) bool { return d.ID == q.one("B").id }) {
+				t.Error("the new key is a reader of a message that its person had, want it left out")
+			}
+		})
+	}
+}
