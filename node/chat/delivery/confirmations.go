@@ -188,7 +188,12 @@ func (cf *confirmations) takeReceived(o *Opening, m *envelope.Opened, key string
 	// A receipt for an earlier encryption may be from before the device lost the message. Only a
 	// device that answers no repair query is believed, except in a tally, which any member can repeat.
 	current := r.Sealed != nil && key == cf.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
-	d.Got = d.Got || !d.Lost || current || (o.tallied == nil && !compares(cf.Cfg, m.User))
+	mayBeStale := d.Lost && !current
+	if !mayBeStale {
+		d.Got = true
+	} else if o.tallied == nil && !supportsRepair(cf.Cfg, m.User) {
+		d.Got = true
+	}
 	cf.noteReceipt(r, d, m.Inner.Type)
 	cf.confirmed(o, r)
 	return nil

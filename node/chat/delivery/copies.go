@@ -71,7 +71,7 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 	if err != nil {
 		return err
 	}
-	return c.lostRows.announced()
+	return c.lostRows.markAnnounced()
 }
 
 // handleRollback starts over when there is evidence that this device has forgotten messages

@@ -19,10 +19,10 @@ const (
 	claimOwed                 // the person has a new device, and never had the message
 	claimNewKey               // the same, and the device is under a new key of the person
 	claimConsent              // the same, but the sender has to agree first
-	claimNone                 // the person has had the message, and a device of theirs must not get it
+	claimDenied               // a device of the person must not get it
 )
 
-func (c claim) barred() bool { return c == claimConsent || c == claimNone }
+func (c claim) barred() bool { return c == claimConsent || c == claimDenied }
 
 // recipientOf returns the user whom an entry of r.Devices stands for, unless that is the sender.
 func recipientOf(r *history.Record, d history.DeviceRecord) identity.UserID {
@@ -43,56 +43,116 @@ func entriesByRecipient(r *history.Record) map[identity.UserID][]history.DeviceR
 	return by
 }
 
+// A reach is how far a message has come with one recipient, by the receipts of their devices.
+type reach struct {
+	encrypted bool // for some device
+	stored    bool // on some device, now or before it lost data
+	had       bool // by the person
+	burned    bool
+	marked    bool // the sender has been asked
+
+	oldDevice bool // a device for which it was encrypted is still valid
+	lacking   bool // such a device does not have it
+	newDevice bool // the person has a device for which it was not encrypted
+	sameKey   bool // it was encrypted for a device under the person's present key
+}
+
+func (ob *outbox) reachOf(r *history.Record, u identity.UserID, entries []history.DeviceRecord) (re reach) {
+	user, _ := ob.Cfg.Roster.User(u)
+	devices := ob.Cfg.Roster.Devices(u)
+	valid := 0
+	for _, d := range entries {
+		re.encrypted = re.encrypted || !d.ID.IsZero()
+		re.stored = re.stored || d.Got || d.Lost
+		re.had = re.had || r.ReachedPerson(d)
+		re.burned = re.burned || r.BurnedOn(d.ID)
+		re.marked = re.marked || d.AwaitsConsent
+		re.sameKey = re.sameKey || ob.epochs.Standing.WasUnder(d.ID, user.Key)
+		if slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID }) {
+			valid++
+			re.lacking = re.lacking || !r.CompleteOn(d)
+		}
+	}
+	re.oldDevice = valid > 0
+	re.sameKey = re.sameKey || re.oldDevice
+	// A device counts even without a prekey, because another member's epoch may include it.
+	re.newDevice = valid < len(devices)
+	return re
+}
+
 // claimOf judges one recipient, whose entries of r.Devices are given.
 func (ob *outbox) claimOf(r *history.Record, u identity.UserID, entries []history.DeviceRecord) claim {
-	some := func(is func(history.DeviceRecord) bool) bool { return slices.ContainsFunc(entries, is) }
 	if u == ob.User {
 		return claimServed // a note
 	}
-	if r.Burn > 0 && some(func(d history.DeviceRecord) bool { return d.Read }) {
-		return claimNone
-	}
-	devices := ob.Cfg.Roster.Devices(u)
-	valid := func(d history.DeviceRecord) bool {
-		return slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID })
-	}
-	isNew := func(of chat.Device) bool {
-		return !some(func(d history.DeviceRecord) bool { return d.ID == of.ID }) && ob.epochs.PrekeyOf(of) != nil
-	}
-	if !slices.ContainsFunc(devices, isNew) {
+	re := ob.reachOf(r, u, entries)
+	// Members get the present value of an item or a live position, whatever they had before.
+	isState := r.Item != nil || r.Live()
+	// The sender cannot be asked about content that has no entry in a chat.
+	unlisted := r.Live() || r.Remark()
+	switch {
+	case re.burned:
+		return claimDenied
+	case !re.newDevice, re.had && re.lacking, re.had && isState, r.Live() && re.oldDevice:
+		return claimServed
+	case re.had:
+		return claimDenied
+	case r.Type == chat.TypeEdit:
+		return ob.claimOfEdit(r, u, re)
+	case re.encrypted && !unlisted:
+		return ob.claimOfMessage(r, u, re)
+	case !ob.people.Outgrown(u):
+		return claimOwed
+	case re.sameKey, !re.encrypted:
 		return claimServed
 	}
-	had := some(r.ReachedPerson)
-	neverEncrypted := !some(func(d history.DeviceRecord) bool { return !d.ID.IsZero() })
-	// Every member gets a room's items, and a live share goes on with its next position.
-	current := r.Live() || (r.Item != nil && r.Kind != identity.Direct)
-	if current || neverEncrypted {
-		if had || ob.people.Outgrown(u) || (r.Live() && some(valid)) {
-			return claimServed
-		}
-		return claimOwed
-	}
-	if had && some(func(d history.DeviceRecord) bool { return valid(d) && !r.CompleteOn(d) }) {
-		return claimServed // that device is under the same key, and still needs it
-	}
-	if had {
-		return claimNone
-	}
-	user, _ := ob.Cfg.Roster.User(u)
-	sameKey := some(func(d history.DeviceRecord) bool { return valid(d) || ob.epochs.Standing.WasUnder(d.ID, user.Key) })
-	stored := some(func(d history.DeviceRecord) bool { return d.Got })
-	unknown := stored && (!r.FetchesTold || ob.Cfg.Policies.Policy(u).NoReadReceipts != "")
+	return claimDenied
+}
+
+// claimOfMessage judges a person who has a new device, and is not known to have had the message.
+func (ob *outbox) claimOfMessage(r *history.Record, u identity.UserID, re reach) claim {
+	unreported := re.stored && !r.FetchesTold
+	mayHaveBurned := re.stored && r.Burn > 0 // the receipt may have been lost with the node
+	mayHaveRead := re.stored && ob.Cfg.Policies.Policy(u).NoReadReceipts != ""
 	switch {
-	case some(func(d history.DeviceRecord) bool { return d.AwaitsConsent }):
-		return claimConsent
-	case stored && r.Burn > 0: // it may have burned, and the receipt have been lost with the node
-		return claimConsent
-	case sameKey:
+	case re.lacking: // the old device, under the same key, needs it anyway
 		return claimOwed
-	case unknown, ob.people.Outgrown(u), ob.Cfg.Policies.Policy(ob.User).Hardened:
+	case re.marked, mayHaveBurned:
+		return claimConsent
+	case unreported && re.oldDevice:
+		return claimDenied // otherwise linking a node would bring up the whole history
+	case unreported:
+		return claimConsent
+	case re.sameKey:
+		return claimOwed
+	case mayHaveRead, ob.people.Outgrown(u), ob.Cfg.Policies.Policy(ob.User).Hardened:
 		return claimConsent
 	}
 	return claimNewKey
+}
+
+// claimOfEdit lets the latest edit follow a person where its message does. An edit has the whole text.
+func (ob *outbox) claimOfEdit(edit *history.Record, u identity.UserID, re reach) claim {
+	if re.lacking || !re.encrypted {
+		return claimOwed
+	}
+	r, _ := ob.hist.Named(nil, *edit.Talk.About)
+	switch {
+	case r == nil, r.Talk.EditRow != edit.Msg:
+		return claimDenied
+	case r.Synced && !re.sameKey: // only the device that sent it knows who had it
+		return claimDenied
+	case ob.claimOf(r, u, entriesByRecipient(r)[u]).barred():
+		return claimDenied
+	}
+	return claimOwed
+}
+
+// burnedAt reports whether a message was read, and so has burned, on any device of a user.
+func burnedAt(r *history.Record, u identity.UserID) bool {
+	return r.Burn > 0 && slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool {
+		return d.Read && !d.Own && recipientOf(r, d) == u
+	})
 }
 
 // recipients returns those of a message's addressees for whom it may be encrypted now, and whether
@@ -115,12 +175,14 @@ func (ob *outbox) recipients(r *history.Record) (users []identity.UserID, newKey
 // of an entry of r.Devices.
 func (ob *outbox) entitled(r *history.Record) func(history.DeviceRecord) bool {
 	addressees, entries := ob.addressees(r), entriesByRecipient(r)
+	slices.SortFunc(addressees, identity.UserID.Compare)
 	allowed := func(u identity.UserID) bool { return !ob.claimOf(r, u, entries[u]).barred() }
 	return func(d history.DeviceRecord) bool {
 		if d.Own {
 			return slices.ContainsFunc(addressees, allowed)
 		}
 		u := recipientOf(r, d)
-		return slices.Contains(addressees, u) && allowed(u)
+		_, addressed := slices.BinarySearchFunc(addressees, u, identity.UserID.Compare)
+		return addressed && allowed(u)
 	}
 }

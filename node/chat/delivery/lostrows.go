@@ -39,11 +39,19 @@ func (l *lostRows) damaged() bool { return l.generation != nil }
 
 // unannounced reports whether this device has yet to start over for the latest damage.
 func (l *lostRows) unannounced() bool {
-	return l.damaged() && !bytes.Equal(l.recs.Get(recStoreRestarted), l.generation)
+	if !l.damaged() || bytes.Equal(l.recs.Get(recStoreRestarted), l.generation) {
+		return false
+	}
+	for _, asked := range l.recs.Records(recStoreAsked) {
+		if bytes.Equal(asked, l.generation) {
+			return false // an earlier release has dealt with it
+		}
+	}
+	return true
 }
 
-// announced records that this device has started over.
-func (l *lostRows) announced() error {
+// markAnnounced records that this device has started over.
+func (l *lostRows) markAnnounced() error {
 	if !l.unannounced() {
 		return nil
 	}

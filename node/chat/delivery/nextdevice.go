@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,7 +24,8 @@ func (s deviceSet) with(id identity.DeviceID) deviceSet {
 // the person. So the history is read only for a person who has another device. The scan after
 // login fills it.
 type unfetchedIndex struct {
-	sets    map[identity.UserID][]deviceSet
+	// sets maps each such set to the devices that the person had when its messages were last judged.
+	sets    map[identity.UserID]map[deviceSet]deviceSet
 	changed bool // the index or the roster, since the last review
 }
 
@@ -36,10 +38,14 @@ func (ix *unfetchedIndex) note(r *history.Record) {
 		for _, d := range entries {
 			set = set.with(d.ID)
 		}
-		if set != 0 && !slices.Contains(ix.sets[u], set) && !slices.ContainsFunc(entries, r.ReachedPerson) {
-			ix.sets[u] = append(ix.sets[u], set)
-			ix.changed = true
+		if _, known := ix.sets[u][set]; known || set == 0 || slices.ContainsFunc(entries, r.ReachedPerson) {
+			continue
 		}
+		if ix.sets[u] == nil {
+			ix.sets[u] = map[deviceSet]deviceSet{}
+		}
+		ix.sets[u][set] = set
+		ix.changed = true
 	}
 }
 
@@ -68,64 +74,70 @@ func (nd *nextDevices) review(ctx context.Context, pause pauseFunc) error {
 	}
 	ix.changed = false
 	for u, sets := range ix.sets {
-		var present deviceSet
-		for _, d := range nd.Cfg.Roster.Devices(u) {
-			if nd.epochs.PrekeyOf(d) != nil {
-				present = present.with(d.ID)
-			}
-		}
-		if present == 0 || slices.Equal(sets, []deviceSet{present}) {
+		present := nd.presentDevices(u)
+		stale := slices.ContainsFunc(slices.Collect(maps.Values(sets)), func(judged deviceSet) bool { return judged != present })
+		if present == 0 || !stale {
 			continue
 		}
-		finished, err := nd.followPerson(ctx, u, pause)
-		if err != nil {
+		if err := nd.followPerson(ctx, u, pause); err != nil {
 			ix.changed = true
 			return err
 		}
-		if finished {
-			ix.sets[u] = []deviceSet{present}
+		for set := range sets {
+			sets[set] = present
 		}
 	}
 	return nil
 }
 
-// followPerson follows a person with all messages to them. It returns false if one has to wait for keys.
-func (nd *nextDevices) followPerson(ctx context.Context, u identity.UserID, pause pauseFunc) (finished bool, err error) {
-	if !nd.epochs.Reachable(identity.With(u)) {
-		return false, nil
+// presentDevices returns the devices of a user. The value changes again when the keys arrive
+// that are needed to encrypt to one of them.
+func (nd *nextDevices) presentDevices(u identity.UserID) (present deviceSet) {
+	for _, d := range nd.Cfg.Roster.Devices(u) {
+		present = present.with(d.ID)
+		if nd.epochs.PrekeyOf(d) == nil || !nd.epochs.Reachable(identity.With(u)) {
+			present++
+		}
 	}
+	return present
+}
+
+// canReachNewDevice reports whether a user has a device with a prekey that is not among the entries.
+func (nd *nextDevices) canReachNewDevice(u identity.UserID, entries []history.DeviceRecord) bool {
+	return slices.ContainsFunc(nd.Cfg.Roster.Devices(u), func(of chat.Device) bool {
+		return !slices.ContainsFunc(entries, func(d history.DeviceRecord) bool { return d.ID == of.ID }) && nd.epochs.PrekeyOf(of) != nil
+	})
+}
+
+// followPerson applies follow to each sent message that has not reached a person, oldest first.
+func (nd *nextDevices) followPerson(ctx context.Context, u identity.UserID, pause pauseFunc) error {
 	open := func(r *history.Record) bool {
 		entries := entriesByRecipient(r)[u]
 		return len(entries) > 0 && !slices.ContainsFunc(entries, r.ReachedPerson)
 	}
 	rows, err := nd.outbox.sentTo(u, open, pause)
 	if err != nil {
-		return false, err
+		return err
 	}
 	for _, s := range slices.Backward(rows) {
 		if err := pause(); err != nil {
-			return false, err
+			return err
 		}
 		r, err := nd.hist.Get(s.id)
 		if err != nil {
 			continue // it has ended meanwhile
 		}
 		if err := nd.follow(ctx, r); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // follow encrypts a message again if a recipient's new device is owed it, and marks the recipients
 // for whom the sender has to agree first.
 func (nd *nextDevices) follow(ctx context.Context, r *history.Record) error {
-	if !nd.outbox.canReseal(r) || r.SealedInVain() || len(r.Past) >= maxSealings {
-		return nil
-	}
-	if r.Unreceipted() && nd.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered {
-		// The next measured position follows anyway, and all users who share positions would
-		// otherwise send new keys at once.
+	if !nd.outbox.canReseal(r) || r.SealedInVain() || nd.outbox.awaitsNextPosition(r) {
 		return nil
 	}
 	owed, marked := false, false
@@ -136,7 +148,7 @@ func (nd *nextDevices) follow(ctx context.Context, r *history.Record) error {
 		}
 		switch nd.outbox.claimOf(r, u, entries[u]) {
 		case claimOwed, claimNewKey:
-			owed = true
+			owed = owed || nd.canReachNewDevice(u, entries[u])
 		case claimConsent:
 			marked = markForConsent(r, u) || marked
 		}
@@ -154,6 +166,12 @@ func (nd *nextDevices) follow(ctx context.Context, r *history.Record) error {
 	return nd.hist.Commit(ctx, t)
 }
 
+// awaitsNextPosition reports whether r is a measured live position on a slow channel. That is not
+// encrypted again: the next follows anyway, and all who share positions would send new keys at once.
+func (ob *outbox) awaitsNextPosition(r *history.Record) bool {
+	return r.Unreceipted() && ob.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered
+}
+
 // markForConsent reports whether it has changed r.
 func markForConsent(r *history.Record, u identity.UserID) (changed bool) {
 	for i, d := range r.Devices {
@@ -165,51 +183,28 @@ func markForConsent(r *history.Record, u identity.UserID) (changed bool) {
 	return changed
 }
 
-// consent sends a message to the present devices of the recipients for whom it waits. The hidden
-// rows that wait for them in its conversation go too: its edits, and those of no message.
+// consent sends a message, and its edit, to the present devices of the recipients for whom it waits.
 func (nd *nextDevices) consent(ctx context.Context, r *history.Record) error {
 	if err := nd.outbox.mayWrite(); err != nil {
 		return err
 	}
-	if r.Fail == history.FailKeyChanged { // it waits as a whole
-		for u := range entriesByRecipient(r) {
-			markForConsent(r, u)
-		}
-	}
-	agreed := map[identity.UserID]bool{}
-	for _, d := range r.Devices {
-		if d.AwaitsConsent {
-			agreed[recipientOf(r, d)] = true
-		}
-	}
-	// The message is last, so that after a crash it still asks for its edits.
-	for remark, err := range nd.hist.Newest(nd.hist.RemarksOf(r.To())) {
-		if err != nil {
-			return err
-		}
-		editsAnother := remark.Type == chat.TypeEdit && remark.Talk.About != nil && *remark.Talk.About != r.Name()
-		if remark.Msg == r.Msg || editsAnother || !nd.outbox.canReseal(remark) || !remark.AwaitsConsent() {
-			continue
-		}
-		if err := nd.release(ctx, remark, agreed); err != nil {
-			return err
-		}
-	}
-	return nd.release(ctx, r, agreed)
-}
-
-// release forgets the marked devices of some recipients, who then count as not served yet, and
-// encrypts r again.
-func (nd *nextDevices) release(ctx context.Context, r *history.Record, agreed map[identity.UserID]bool) error {
 	entries := entriesByRecipient(r)
 	for i, d := range r.Devices {
-		u := recipientOf(r, d)
-		if d.AwaitsConsent && agreed[u] && !slices.ContainsFunc(entries[u], r.ReachedPerson) {
-			r.Devices[i] = history.DeviceRecord{User: d.User}
+		waits := d.AwaitsConsent || r.Fail == history.FailKeyChanged
+		if waits && !d.Own && !slices.ContainsFunc(entries[recipientOf(r, d)], r.ReachedPerson) {
+			r.Devices[i] = history.DeviceRecord{User: d.User} // as if it had never been encrypted for them
 		}
 	}
+	send := nd.outbox.reseal
 	if r.Sealed == nil {
-		return nd.outbox.advance(ctx, r)
+		send = nd.outbox.advance
 	}
-	return nd.outbox.reseal(ctx, r)
+	if err := send(ctx, r); err != nil || nd.hist.Closed() {
+		return err
+	}
+	edit, err := nd.hist.Get(r.Talk.EditRow)
+	if err != nil {
+		return nil // it has none
+	}
+	return nd.follow(ctx, edit)
 }

@@ -30,7 +30,7 @@ type deviceInConversation struct {
 
 // noteTallyEpoch records the epoch in which a device sent a tally (a receipt summary).
 func (pr *progress) noteTallyEpoch(m *envelope.Opened) {
-	if len(pr.undelivered.Ids) == 0 || compares(pr.Cfg, m.User) {
+	if len(pr.undelivered.Ids) == 0 || supportsRepair(pr.Cfg, m.User) {
 		return
 	}
 	info, _ := pr.epochs.Ring.Info(m.Epoch)

@@ -161,7 +161,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	u.Undelivered = &undelivered{
 		Owner: own, hist: u.Hist, Ids: map[chat.MessageID]bool{},
 		timers:    receiptTimers{byMessage: map[chat.MessageID]receiptTimer{}},
-		unfetched: unfetchedIndex{sets: map[identity.UserID][]deviceSet{}},
+		unfetched: unfetchedIndex{sets: map[identity.UserID]map[deviceSet]deviceSet{}},
 	}
 	u.Files = &Files{
 		Owner: own, jobs: d.Jobs, pins: d.Pins, hist: u.Hist, epochs: u.Epochs,

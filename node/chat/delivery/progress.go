@@ -194,12 +194,15 @@ func (pr *progress) catchUp(ctx context.Context, r *history.Record) error {
 	if err := pr.raiseBy(ctx, r, st, ex.Carriers...); err != nil {
 		return err
 	}
-	if ex.Purged && r.Sole && len(r.Devices) > 0 && !r.Devices[0].Got {
+	if !pr.outbox.purgeConfirms(r) {
+		return nil
+	}
+	if ex.Purged && !r.Devices[0].Got {
 		if err := pr.purgedRecord(ctx, r, r.Sealed.ID, nil); err != nil {
 			return err
 		}
 	}
-	if b := r.Blob(); b != nil && b.Taken && r.Sole && !r.File.Arrived && pr.Cfg.Agent.Explain(ctx, b.ID).Purged {
+	if b := r.Blob(); b != nil && b.Taken && !r.File.Arrived && pr.Cfg.Agent.Explain(ctx, b.ID).Purged {
 		return pr.purgedRecord(ctx, r, b.ID, nil)
 	}
 	return nil

@@ -25,6 +25,7 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 		if !ok {
 			d = r.Device(m.User, m.Device, ob.User)
 		}
+		d.AwaitsConsent = false
 		delete(earlier, m.Device)
 		out = append(out, d)
 		sealedFor[m.User] = true
@@ -38,7 +39,8 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 		kept := slices.DeleteFunc(entries[u], func(d history.DeviceRecord) bool {
 			_, outside := earlier[d.ID]
 			evidence := r.ReachedPerson(d) && r.Item == nil
-			return d.ID.IsZero() || !outside || (sealedFor[u] && !evidence)
+			replaced := sealedFor[u] && !evidence
+			return d.ID.IsZero() || !outside || replaced
 		})
 		out = append(out, kept...)
 		delete(entries, u)

@@ -32,7 +32,7 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 		c := *b
 		fileBlob = &c
 	}
-	submitted := r.Taken()
+	submitted := r.Taken() || len(r.Past) > 0 // it may be waiting for another encryption
 	t := ob.hist.Begin()
 	t.Add(ob.undelivered.openDrops(r)...)
 	ob.lifetimes.eraseContent(t, r, chat.StateRecalled)

@@ -22,7 +22,7 @@ import (
 
 // hasEarlierRelease reports whether a conversation has a device that exchanges no repair notes.
 func (ob *outbox) hasEarlierRelease(in identity.Conversation) bool {
-	earlier := func(u identity.UserID) bool { return len(ob.Cfg.Roster.Devices(u)) > 0 && !compares(ob.Cfg, u) }
+	earlier := func(u identity.UserID) bool { return len(ob.Cfg.Roster.Devices(u)) > 0 && !supportsRepair(ob.Cfg, u) }
 	ownOther := len(ob.Cfg.Roster.Devices(ob.User)) > 1 && earlier(ob.User)
 	return ownOther || slices.ContainsFunc(ob.people.Others(in), earlier)
 }
@@ -34,14 +34,16 @@ func (c *copies) askEarlierReleases(ctx context.Context, t identity.Tag) {
 	}
 }
 
-// rateLimited reports whether a request has to stay pending, because its device has had its
-// answer of the day.
-func (c *copies) rateLimited(m *envelope.Opened, n content.NeedRekey) bool {
+// takeTurn counts a request against its device's limit of one a day, and reports whether it may be
+// answered now. A device's first restore is free.
+func (c *copies) takeTurn(m *envelope.Opened, n content.NeedRekey) bool {
 	device := history.DeviceIn(m.Device, c.epochs.OfEpoch(m.Epoch))
-	if n.Restored > 0 {
-		return c.epochs.RekeyPaused("give/" + device)
+	if n.Restored == 0 {
+		return n.Reason == content.RekeyCloned || c.epochs.RekeyDue("by/"+device)
 	}
-	return n.Reason != content.RekeyCloned && c.epochs.RekeyPaused("by/"+device)
+	var given uint32
+	c.recs.Read(epochs.RecBackGiven+device, &given)
+	return given == 0 || given >= n.Restored || supportsRepair(c.Cfg, m.User) || c.epochs.RekeyDue("give/"+device)
 }
 
 // requestAllMissing sends a resend request to the conversations that have an author of an earlier
@@ -170,7 +172,8 @@ func (c *copies) contactIfRestored(ctx context.Context, in identity.Conversation
 		if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(in)); err != nil {
 			return err
 		}
-		if in.Kind != identity.Direct || !compares(c.Cfg, d.User) {
+		// The recheck brings it the messages. A room that it has forgotten needs no contact by every member.
+		if !supportsRepair(c.Cfg, d.User) || c.contactsForRoom(in) {
 			if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil {
 				return err
 			}
@@ -186,8 +189,13 @@ func (c *copies) contactIfRestored(ctx context.Context, in identity.Conversation
 // large room only two members are responsible, because each contact starts an epoch whose key
 // must be encrypted for every member.
 func (c *copies) mustContact(in identity.Conversation) bool {
+	return !c.epochs.InLarge(in) || c.contactsForRoom(in)
+}
+
+// contactsForRoom reports whether this user is one of the first two of a room's owner and moderators.
+func (c *copies) contactsForRoom(in identity.Conversation) bool {
 	few := c.people.Removers(in)
-	return !c.epochs.InLarge(in) || slices.Contains(few[:min(2, len(few))], c.User)
+	return slices.Contains(few[:min(2, len(few))], c.User)
 }
 
 // handleRequest handles another device's NeedRekey message about a restore or about reused
@@ -197,7 +205,7 @@ func (c *copies) handleRequest(ctx context.Context, m *envelope.Opened, n conten
 	switch {
 	case c.board.Back.Retired > 0 || in.IsZero():
 		return nil
-	case n.Restored > 0 && compares(c.Cfg, m.User):
+	case n.Restored > 0 && supportsRepair(c.Cfg, m.User):
 		// The recheck finds what it lacks. It needs no contact, since it has started an epoch.
 		c.epochs.Offered[m.Device] = n.Prekeys
 		c.progress.lookAgain()
@@ -222,7 +230,7 @@ func (c *copies) handleRequest(ctx context.Context, m *envelope.Opened, n conten
 		}
 		// If this device has already asked, the empty request marks the end of the sender's answer.
 		if c.recs.Read(epochs.RecBackAsked+history.RecordName(in), &asked) && asked >= c.board.Back.At {
-			if compares(c.Cfg, m.User) {
+			if supportsRepair(c.Cfg, m.User) {
 				return nil // that sender's answer is the recheck
 			}
 			defer c.screens.Tell(chat.Update{Kind: chat.UpdateContact})
@@ -285,8 +293,6 @@ func (c *copies) resend(ctx context.Context, device identity.DeviceID, again []*
 func (c *copies) resendToRestored(ctx context.Context, in identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	var given uint32
 	if c.recs.Read(epochs.RecBackGiven+history.DeviceIn(device, in), &given) && given >= n.Restored {
-		return nil
-	} else if given > 0 && !c.epochs.RekeyDue("give/"+history.DeviceIn(device, in)) {
 		return nil
 	}
 	c.epochs.Offered[device] = n.Prekeys

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -87,7 +88,7 @@ type pauseFunc func() error
 
 // takeNotes acts on the notes that are due. A note is purged only afterwards, so that neither an
 // error nor a restart loses it.
-func (rp *repairs) takeNotes(ctx context.Context, pause pauseFunc) error {
+func (rp *repairs) takeNotes(ctx context.Context, pause pauseFunc) (failed error) {
 	for _, n := range rp.notes.due() {
 		if err := pause(); err != nil {
 			return err
@@ -96,11 +97,9 @@ func (rp *repairs) takeNotes(ctx context.Context, pause pauseFunc) error {
 		if err == nil && done {
 			err = rp.notes.finish(ctx, n)
 		}
-		if err != nil {
-			return err
-		}
+		failed = cmp.Or(err, failed)
 	}
-	return nil
+	return failed
 }
 
 func (rp *repairs) takeNote(ctx context.Context, n *arrivedNote, pause pauseFunc) (done bool, err error) {
@@ -132,7 +131,8 @@ func (rp *repairs) opened(msgs []*envelope.Opened) {
 // Retry tries again to send a message. It gives the user's consent if the message waits for that,
 // and otherwise asks the readers who have not confirmed it, whatever the back-off says.
 func (rp *repairs) Retry(ctx context.Context, r *history.Record) error {
-	if rp.Elapsed() < r.Ends && (r.AwaitsConsent() || r.Fail == history.FailKeyChanged) {
+	needsConsent := r.AwaitsConsent() || r.Fail == history.FailKeyChanged
+	if needsConsent && rp.Elapsed() < r.Ends {
 		return rp.nextDevices.consent(ctx, r)
 	}
 	submitted := r.Taken() && !r.SealedInVain()
@@ -158,8 +158,8 @@ func (rp *repairs) Asked(r *history.Record) (devices int) {
 // Awaited summarises the messages that this device could not open and has asked for again.
 func (rp *repairs) Awaited() []chat.Refused { return rp.answers.summary() }
 
-// compares reports whether all devices of a user take part in the comparison. Releases 1 to 4 do not.
-func compares(cfg *chat.Config, u identity.UserID) bool {
+// supportsRepair reports whether all devices of a user take part in the comparison. Releases 1 to 4 do not.
+func supportsRepair(cfg *chat.Config, u identity.UserID) bool {
 	return cfg.Roster.Understands(u, uint64(content.KindRepair))
 }
 

@@ -64,8 +64,8 @@ func (rn *repairNotes) isNote(t identity.Tag) bool {
 	return rn.tagKeys != nil && slices.ContainsFunc(rn.tagKeys(), func(k [32]byte) bool { return repair.Tag(k, rn.Device) == t })
 }
 
-// take opens an arrived note, and queues it for repairs.Review.
-func (rn *repairNotes) take(o *Opening, ev chat.Arrived, b bundle.Bundle) {
+// openAndQueue opens an arrived note, and queues it for repairs.Review.
+func (rn *repairNotes) openAndQueue(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 	n, err := repair.Open(rn.key, rn.epochs.LookupDevice, b.Header.Raw(), b.Payload)
 	queue := rn.arrived[n.Device]
 	purge := bundle.NewPurgeRecord(b, n.Purge)

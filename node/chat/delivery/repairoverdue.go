@@ -86,6 +86,8 @@ func (qs *queries) findOverdue(ctx context.Context, pause pauseFunc) error {
 			timers.set(id, receiptTimer{check: chat.Never})
 		case timer.check > qs.Cfg.Clock.Elapsed():
 			timers.set(id, timer)
+		case len(qs.owing(r)) == 0: // a policy or a change of members may entitle somebody again
+			timers.set(id, receiptTimer{check: qs.Cfg.Clock.Elapsed() + sampleInterval})
 		default:
 			qs.noteOverdue(r)
 		}
@@ -121,7 +123,7 @@ func (qs *queries) overdueAt(r *history.Record, since time.Duration) time.Durati
 		delay += path.Airtime(f.Seal.Blob.Length)
 	}
 	sealed := time.Duration(r.Sealed.At) * time.Second
-	return max(max(sealed+delay, since)+path.Patience(r.Urgent()), sealed+repair.ResendPause.After(len(r.Past)))
+	return max(max(sealed+delay, since)+path.Patience(r.Urgent()), sealed+repair.ResendPause.After(r.Repairs))
 }
 
 // noteOverdue schedules a query to each device that owes a receipt for r, and returns those devices.

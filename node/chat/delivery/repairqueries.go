@@ -88,12 +88,12 @@ func (qs *queries) store(id identity.DeviceID, rec queryRecord) error {
 	if qs.hist.Closed() {
 		return chat.ErrLocked
 	}
-	var value []byte
-	if rec.Query != nil || rec.Restore != 0 {
-		var err error
-		if value, err = identity.Marshal(rec); err != nil {
-			return err
-		}
+	if rec.Query == nil && rec.Restore == 0 {
+		return qs.recs.PutRecord(recRepair+id.String(), nil)
+	}
+	value, err := identity.Marshal(rec)
+	if err != nil {
+		return err
 	}
 	return qs.recs.PutRecord(recRepair+id.String(), value)
 }
@@ -139,15 +139,14 @@ func (qs *queries) review(ctx context.Context, pause pauseFunc) error {
 		return err
 	}
 	var owed overdueIndex
+	var failed error
 	for _, q := range qs.dueDevices() {
 		if err := pause(); err != nil {
 			return err
 		}
-		if err := qs.reviewDevice(ctx, q, &owed, pause); err != nil {
-			return err
-		}
+		failed = cmp.Or(qs.reviewDevice(ctx, q, &owed, pause), failed)
 	}
-	return nil
+	return failed
 }
 
 // dueDevices lists the devices to look at, those heard last first, since they are likely to answer.
@@ -167,8 +166,8 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	q.next = now + pollInterval
 	q.polling = true
 	rec := qs.stored(q.id)
-	replace := q.hurried || (q.urgent && !rec.Urgent)
-	if rec.Query != nil && !replace {
+	moreUrgent := q.urgent && !rec.Urgent
+	if rec.Query != nil && !q.hurried && !moreUrgent {
 		if qs.Cfg.Agent.Explain(ctx, rec.Query.ID).Held {
 			return nil
 		}
@@ -178,13 +177,13 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 		return qs.store(q.id, rec)
 	}
 	active := qs.heard[q.id] > q.sealed
-	sample := !q.suspicious && !active && !q.hurried && rec.Before == 0
+	sample := !q.suspicious && !active && !q.urgent && !q.hurried && rec.Before == 0
 	if sample && now < max(qs.nextSample, q.sealed+sampleInterval) {
 		return nil
 	}
 	// A device that cannot be asked is kept, since it may be renewed or upgraded.
 	reader, valid := qs.notes.peer(q.id)
-	if !valid || !compares(qs.Cfg, reader.User) {
+	if !valid || !supportsRepair(qs.Cfg, reader.User) {
 		return nil
 	}
 	if rec.Before != 0 {
@@ -259,7 +258,8 @@ func (qs *queries) indexOverdue(pause pauseFunc) (overdueIndex, error) {
 
 func (qs *queries) overdueRows(device identity.DeviceID, index *overdueIndex, pause pauseFunc) (rows []*history.Record, err error) {
 	if *index == nil {
-		if *index, err = qs.indexOverdue(pause); err != nil {
+		*index, err = qs.indexOverdue(pause)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -281,7 +281,7 @@ func (qs *queries) ask(ctx context.Context, q *queriedDevice, reader chat.Device
 		life = max(life, r.Left(qs.Elapsed()))
 	}
 	precedence := bundle.Routine
-	rec.Urgent = q.urgent || n.Recheck()
+	rec.Urgent = q.urgent
 	if rec.Urgent {
 		precedence = bundle.Priority
 	}
@@ -300,13 +300,14 @@ func (qs *queries) ask(ctx context.Context, q *queriedDevice, reader chat.Device
 
 // entryOf describes a message for a query to reader.
 func (qs *queries) entryOf(r *history.Record, reader chat.Device) (repair.Chain, repair.Entry) {
-	c := repair.Chain{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Costly: qs.outbox.inNewestLargeEpoch(r)}
+	last := r.Sealings()[0]
+	c := repair.Chain{Epoch: last.Epoch, Slot: last.Slot, Costly: qs.outbox.inNewestLargeEpoch(r)}
 	if r.To() != identity.With(reader.User) {
 		c.Kind, c.In = r.Kind, r.In
 	}
-	e := repair.Entry{Sent: r.SentMS, Index: r.Sealed.Index}
+	e := repair.Entry{Sent: r.SentMS, Index: last.Index}
 	switch {
-	case r.State == chat.StateRecalled, r.BurnedOn(reader.ID):
+	case r.State == chat.StateRecalled, burnedAt(r, reader.User):
 		e.Flags = repair.Erased
 	case r.Remark(), r.Live():
 		e.Flags = repair.Hidden
@@ -334,6 +335,9 @@ func (qs *queries) answered(reader chat.Device, n *repair.Note, result repairRes
 	q.suspicious = true
 	wait := repair.QueryPause.After(q.attempts)
 	switch {
+	case rec.Before != 0:
+		q.attempts = 0
+		wait = pathTo(qs.Cfg, 2, reader.User).PagePause()
 	case n.Recheck(), result.resent > 0, result.confirmed == repair.MaxEntries:
 		qs.budget.Refund()
 		q.attempts = 0

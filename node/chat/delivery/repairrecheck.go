@@ -55,7 +55,7 @@ func (qs *queries) findRestored(ctx context.Context) error {
 
 func (qs *queries) noteRestore(ctx context.Context, d chat.Device) error {
 	restore := prekey.RestoredAt(newestNumber(d))
-	if restore == 0 || d.ID == qs.Device || !compares(qs.Cfg, d.User) {
+	if restore == 0 || d.ID == qs.Device || !supportsRepair(qs.Cfg, d.User) {
 		return nil
 	}
 	rec := qs.stored(d.ID)
@@ -86,15 +86,20 @@ func (qs *queries) noteRestore(ctx context.Context, d chat.Device) error {
 // askRecheck sends the open page of a recheck.
 func (qs *queries) askRecheck(ctx context.Context, q *queriedDevice, reader chat.Device, rec queryRecord, pause pauseFunc) (err error) {
 	concerns := func(r *history.Record) bool {
-		i := slices.IndexFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == reader.ID })
-		if i < 0 || r.Sealed == nil || qs.Elapsed() >= r.Ends {
+		isReader := slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == reader.ID })
+		switch {
+		case !isReader, len(r.Sealings()) == 0, qs.Elapsed() >= r.Ends:
+			return false
+		case r.State == chat.StateRecalled, burnedAt(r, reader.User):
+			return true
+		case r.Gone, qs.outbox.awaitsNextPosition(r):
 			return false
 		}
-		erased := r.State == chat.StateRecalled || r.BurnedOn(reader.ID)
-		return erased || (!r.Gone && qs.outbox.entitled(r)(r.Devices[i]))
+		return reader.User == qs.User || slices.Contains(qs.outbox.addressees(r), reader.User)
 	}
 	if q.unchecked == nil {
-		if q.unchecked, err = qs.outbox.sentTo(reader.User, concerns, pause); err != nil {
+		q.unchecked, err = qs.outbox.sentTo(reader.User, concerns, pause)
+		if err != nil {
 			return err
 		}
 		qs.rechecks[q.id] = recheckCount{qs.rechecks[q.id].begun + 1, qs.Cfg.Clock.Elapsed()}
@@ -112,6 +117,7 @@ func (qs *queries) askRecheck(ctx context.Context, q *queriedDevice, reader chat
 		}
 	}
 	if len(rows) > 0 {
+		q.urgent = q.urgent || slices.ContainsFunc(rows, (*history.Record).Urgent)
 		return qs.ask(ctx, q, reader, rec, n, rows)
 	}
 	q.suspicious = true

@@ -85,7 +85,8 @@ func (rs *resender) applyFinding(ctx context.Context, f finding, renewed map[ide
 		result.resent++
 		return rs.resend(ctx, r, f, renewed)
 	}
-	if r.Live() || (r.Devices[i] == before && complete == wasComplete) {
+	unchanged := r.Devices[i] == before && complete == wasComplete
+	if r.Live() || unchanged {
 		return nil
 	}
 	if complete && !wasComplete {
@@ -107,6 +108,7 @@ func (rs *resender) record(r *history.Record, d *history.DeviceRecord, f finding
 		d.Lost = d.Lost || !has
 	}
 	if r.File != nil && (hasFile || f.recheck) {
+		d.Lost = d.Lost || !hasFile
 		d.File = hasFile
 		if r.Sole && d == &r.Devices[0] {
 			r.File.Arrived = hasFile
@@ -125,22 +127,27 @@ func (rs *resender) record(r *history.Record, d *history.DeviceRecord, f finding
 // mustResend decides whether a message that device d lacks is encrypted again now. If not, it stays
 // unconfirmed, and a later query asks about it again.
 func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history.DeviceRecord, f finding, wasComplete bool) bool {
-	if !rs.outbox.canReseal(r) || r.SealedInVain() || len(r.Past) >= maxSealings || !rs.outbox.entitled(r)(d) {
+	if !rs.outbox.canReseal(r) || r.SealedInVain() || r.Repairs >= maxSealings || !rs.outbox.entitled(r)(d) {
+		return false
+	}
+	if !rs.epochs.Reachable(r.To()) {
 		return false
 	}
 	if r.Sealed.Epoch != f.chain.Epoch || r.Sealed.Index != f.Index {
 		return false // it was encrypted again since the query
 	}
 	age := time.Duration(rs.Elapsed()-r.Sealed.At) * time.Second
-	rested := age >= repair.ResendPause.After(len(r.Past))
+	backoffElapsed := age >= repair.ResendPause.After(r.Repairs)
 	switch {
 	case f.Status.Unreadable(), f.Status == repair.Opened:
-		return f.recheck || rested
+		return f.recheck || backoffElapsed
 	case f.Status == repair.Absent:
-		stuck := f.stalled && age >= repair.AbsentPause.After(len(r.Past)+1)
-		return f.recheck || stuck || (rested && rs.vanished(ctx, r, r.Sealed))
+		stuck := f.stalled && age >= repair.AbsentPause.After(r.Repairs+1)
+		gone := backoffElapsed && rs.vanished(ctx, r, r.Sealed)
+		return f.recheck || stuck || gone
 	case f.Status == repair.Stored: // only its file is incomplete
-		return wasComplete || (rested && rs.vanished(ctx, r, r.Blob()))
+		gone := backoffElapsed && rs.vanished(ctx, r, r.Blob())
+		return wasComplete || gone
 	}
 	return false
 }
@@ -152,7 +159,17 @@ func (rs *resender) vanished(ctx context.Context, r *history.Record, b *history.
 		return false
 	}
 	ex := rs.Cfg.Agent.Explain(ctx, b.ID)
-	return !ex.Held && !(ex.Purged && r.Sole)
+	confirmed := ex.Purged && rs.outbox.purgeConfirms(r)
+	return !ex.Held && !confirmed
+}
+
+// purgeConfirms reports whether an old purge of r's bundles still shows that its reader has it. It
+// does not once that reader has answered a recheck without the message.
+func (ob *outbox) purgeConfirms(r *history.Record) bool {
+	if !r.Sole || len(r.Devices) == 0 {
+		return false
+	}
+	return !r.Devices[0].Lost || !supportsRepair(ob.Cfg, recipientOf(r, r.Devices[0]))
 }
 
 // resend encrypts a message again. The first of a conversation starts a new epoch, and the room's
@@ -171,12 +188,13 @@ func (rs *resender) resend(ctx context.Context, r *history.Record, f finding, re
 	if err != nil {
 		return err
 	}
+	r.Repairs++
 	return rs.outbox.reseal(ctx, r)
 }
 
 func (ob *outbox) inNewestLargeEpoch(r *history.Record) bool {
 	newest, _ := ob.epochs.Ring.Newest(ob.epochs.SealedAs(r.To()))
-	return newest == r.Sealed.Epoch && ob.epochs.InLarge(r.To())
+	return r.Sealed != nil && newest == r.Sealed.Epoch && ob.epochs.InLarge(r.To())
 }
 
 // save stores changed receipts.

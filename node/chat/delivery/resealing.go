@@ -20,7 +20,8 @@ func Reversed[T any](in []T) []T {
 
 const (
 	// maxSealings is how many earlier encryptions a stored message remembers. A recall has to name
-	// them all, so repair ends there. With its back-off, that takes longer than a message lives.
+	// them all, so readers can cause no more than that. With the back-off of repair, it takes
+	// them longer than a message lives.
 	maxSealings = content.MaxRecalls - 1
 	// maxPast is after how many encryptions a damaged bundle is no longer replaced at once.
 	maxPast = 8

@@ -203,7 +203,7 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	if err != nil {
 		return err
 	}
-	if ib.copies.rateLimited(m, n) {
+	if !ib.copies.takeTurn(m, n) {
 		return errRateLimited
 	}
 	if n.Reason == content.RekeyCloned || n.Restored > 0 {
@@ -219,10 +219,8 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	}
 	c := ib.epochs.OfEpoch(m.Epoch)
 	o.T.Finally(func(ctx context.Context) {
-		if ib.epochs.RekeyDue("by/" + history.DeviceIn(m.Device, c)) {
-			if err := ib.outbox.rekeyAll(ctx, c, m.Device, n); err != nil && !history.Quiet(err) {
-				ib.Cfg.Log.Warn("chat: re-encrypt", "err", err)
-			}
+		if err := ib.outbox.rekeyAll(ctx, c, m.Device, n); err != nil && !history.Quiet(err) {
+			ib.Cfg.Log.Warn("chat: re-encrypt", "err", err)
 		}
 	})
 	return nil

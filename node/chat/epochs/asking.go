@@ -18,20 +18,16 @@ const rekeyPause = 24 * time.Hour
 // RekeyDue is a persistent rate limit. It returns true at most once per rekeyPause for each
 // value of its argument, which names the party that is limited.
 func (ep *Epochs) RekeyDue(who string) bool {
-	if ep.RekeyPaused(who) {
+	name := history.RecAsked + who
+	var last int64
+	if ep.recs.Read(name, &last) && ep.Elapsed()-last < int64(rekeyPause/time.Second) {
 		return false
 	}
 	b, err := identity.Marshal(ep.Elapsed())
 	if err == nil {
-		err = ep.recs.PutRecord(history.RecAsked+who, b)
+		err = ep.recs.PutRecord(name, b)
 	}
 	return err == nil
-}
-
-// RekeyPaused reports whether RekeyDue would refuse now.
-func (ep *Epochs) RekeyPaused(who string) bool {
-	var last int64
-	return ep.recs.Read(history.RecAsked+who, &last) && ep.Elapsed()-last < int64(rekeyPause/time.Second)
 }
 
 // AskRekey asks the authors of an epoch (the period of one key) to start a new epoch, and to

@@ -10,7 +10,7 @@ import (
 // message. For content that no client confirms, such as a reaction, the device stands for the person.
 func (r *Record) ReachedPerson(d DeviceRecord) bool {
 	if d.Fetched || d.Read {
-		return r.File == nil || r.CompleteOn(d) || d.Lost
+		return r.File == nil || r.CompleteOn(d) || d.Lost // it may have been complete before the loss
 	}
 	emergency := r.Item != nil && r.Item.Personal && len(r.Item.Body) > 0
 	if emergency || r.Type == chat.TypeEdit {

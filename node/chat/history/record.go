@@ -79,6 +79,7 @@ type Record struct {
 
 	ReadTold    bool `cbor:"150,keyasint,omitempty"` // received: a read receipt was due to its author
 	FetchesTold bool `cbor:"151,keyasint,omitempty"` // outgoing: all its readers report when a client has it
+	Repairs     int  `cbor:"153,keyasint,omitempty"` // outgoing: how often a reader's answer had it encrypted again
 	ToNewKey    bool `cbor:"152,keyasint,omitempty"` // outgoing: a recipient's new key got it without the user being asked
 
 	Revised *Revised `cbor:"111,keyasint,omitempty"` // the latest edit or recall, if another device made it
@@ -345,7 +346,10 @@ func (r *Record) allRecipientsIn(in ...chat.State) bool {
 
 // CompleteOn reports whether a device has the message, including its file.
 func (r *Record) CompleteOn(d DeviceRecord) bool {
-	return d.Got && (r.File == nil || d.File || r.Sole && r.File.Arrived && d.ID == r.Devices[0].ID)
+	if !d.Got || r.File == nil || d.File {
+		return d.Got
+	}
+	return r.Sole && r.File.Arrived && d.ID == r.Devices[0].ID
 }
 
 // Device returns a new entry of r.Devices for a device of user u. The last argument is the

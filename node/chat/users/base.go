@@ -15,7 +15,7 @@ import (
 //
 //  1. Service.unlocking
 //  2. mu, of one session at a time
-//  3. one of the tables that users share (watched, pins, jobs, banner), for a single access
+//  3. one of the tables that users share (watched, pins, jobs, banner, Service.mu), for a single access
 type base struct {
 	history.Owner
 	mu         *commit.Writer

@@ -68,7 +68,8 @@ func (ms *messages) Recall(ctx context.Context, id chat.MessageID) (chat.Message
 		if err := ms.outbox.Recall(ctx, r); err != nil {
 			return err
 		}
-		if r.Urgent() && r.Taken() && !r.Remark() && !ms.hist.Closed() {
+		submitted := r.Taken() || len(r.Past) > 0
+		if r.Urgent() && submitted && !r.Remark() && !ms.hist.Closed() {
 			ms.fallback.tellOld(ctx, r, content.TypeRecall, "Disregard "+ms.fallback.which(r)+": I have recalled it.")
 		}
 		return nil

@@ -149,3 +149,42 @@ func TestAnothersRepairGivesANewKeyNothing(t *testing.T) {
 		})
 	}
 }
+
+// Another member's epoch can include a device whose prekeys have not arrived here.
+func TestANewKeyWithoutPrekeysIsLeftOutToo(t *testing.T) {
+	group(t, 4, "BCD", func(t *testing.T, q *squad) {
+		q.says("A", "had")
+		q.settle()
+		q.fetchAll("B")
+		q.settle()
+		q.bob, q.db = q.one("B").user, q.one("B")
+		q.change(func() { q.a.keyless = q.bob })
+		q.all[1] = q.anew()
+		q.nodes = append(q.nodes, q.one("C").node, q.one("D").node)
+		q.a.svc.Lock(q.one("A").user.id)
+		linked := q.another(q.one("D").user)
+		q.says("C", "welcome")
+		q.settle()
+		q.one("A").unlock()
+		q.exchange(time.Minute)
+		if got := texts(q.messages(linked)); !slices.Contains(got, "had") {
+			t.Errorf("D's new device has %q, want the message that D never fetched", got)
+		}
+		q.wantTexts("B", "welcome")
+	})
+}
+
+func TestNoEditDisclosesAMessageThatThePersonHad(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		m := p.da.text(p.bob, "at five")
+		must(p.da.talk().Edit(t.Context(), m.ID, "at six"))
+		must(p.da.talk().Edit(t.Context(), m.ID, "at seven"))
+		p.bobFetches()
+		must(p.da.talk().Edit(t.Context(), m.ID, "at eight"))
+		next := p.anew()
+		p.exchange(time.Minute)
+		if rows := next.rows(); len(rows) != 0 {
+			t.Errorf("the new key has %d rows, want none", len(rows))
+		}
+	})
+}

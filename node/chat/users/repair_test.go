@@ -364,3 +364,58 @@ func TestOneAuthorRepairsALargeRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestARestoredDeviceGetsFetchedMailBesideALinkedOne(t *testing.T) {
+	group(t, 2, "B", func(t *testing.T, q *squad) {
+		backup := q.b.copyFolder()
+		q.says("A", "one")
+		q.settle()
+		q.fetchAll("B")
+		q.settle()
+		q.another(q.one("B").user)
+		q.b.putBack(backup, true)
+		q.exchange(time.Minute)
+		q.wantTexts("B", "one")
+	})
+}
+
+func TestAnOldPurgeUndoesNoRecheck(t *testing.T) {
+	today(t, func(t *testing.T, p *pair) {
+		backup := p.b.copyFolder()
+		m := p.da.text(p.bob, "one")
+		p.settle()
+		p.b.putBack(backup, true)
+		p.tell()
+		p.rest(10 * time.Second)
+		give(p.a, p.b)
+		p.rest(10 * time.Second)
+		p.change(func() { p.a.keyless = p.bob }) // so it cannot be encrypted again yet
+		give(p.b, p.a)
+		p.rest(2 * time.Second)
+		p.a.restart()
+		p.rest(2 * time.Second)
+		if got := p.da.message(m.ID).State; got == chat.StateDelivered {
+			t.Errorf("state = %s, want one that is on its way", got)
+		}
+		p.change(func() { p.a.keyless = nil })
+		p.exchange(2 * time.Minute)
+		p.db.wantTexts(p.alice, "one")
+	})
+}
+
+func TestARecallGoesOutWhileARepairWaits(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		a := q.one("A")
+		m := q.says("A", "wrong order")
+		q.among("AB")
+		q.a.change(func() { q.a.full = true })
+		q.one("C").claimsToLack(a, m.ID)
+		give(q.one("C").node, q.a)
+		q.rest(2 * time.Second)
+		a.wantResent(m.ID, 1)
+		q.a.change(func() { q.a.full = false })
+		must(a.session().Recall(t.Context(), m.ID))
+		q.settle()
+		wantShredded(t, "wrong order", q.all...)
+	})
+}

@@ -28,6 +28,9 @@ const (
 	exchangeBytes = 800
 	// queryShare is the part of a slow path that all queries together may take while they find nothing.
 	queryShare = 0.002
+	// pageBytes is a full page of a recheck with its answer. Pages may take pageShare of a slow path.
+	pageBytes = 6000
+	pageShare = 0.25
 	// minInterval is the time in which a device earns one query on a fast path.
 	minInterval = 5 * time.Second
 	// A device saves up as many queries as take burstAirtime, within these bounds.
@@ -74,6 +77,9 @@ func (p Path) Patience(urgent bool) time.Duration {
 
 // Grace returns how long a reader waits before it reports that it lacks a message.
 func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
+
+// PagePause returns the pause between two pages of a recheck, which all authors make at once.
+func (p Path) PagePause() time.Duration { return p.round(pageBytes, pageShare) }
 
 // A Budget is the token bucket that keeps one device's queries within queryShare. The zero value
 // is full. It is not safe for concurrent use.
