@@ -9,7 +9,7 @@ type Admins struct {
 }
 
 // Advice is the severity of the findings that Advise returns, and of states that are normal
-// without infrastructure, such as having no time server or no node in range.
+// without infrastructure, such as having no time server or no link yet.
 const Advice Severity = "advice"
 
 // Advise reports single points of failure in the network's administration. The node itself is

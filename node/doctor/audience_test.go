@@ -6,20 +6,23 @@ import (
 	"time"
 )
 
-func TestAnAirGappedNodeGetsOnlyAdvice(t *testing.T) {
-	for peers, id := range []string{"no-peer-yet", "peers-silent"} {
+func TestBeingAloneIsAProblemOnlyAfterLosingPeers(t *testing.T) {
+	for peers, want := range []struct{ problems, advice []string }{
+		{nil, []string{"clock-unsynchronised", "no-peer-yet"}},
+		{[]string{"peers-silent"}, []string{"clock-unsynchronised"}},
+	} {
 		e := quiet(t)
 		e.Synced = func() bool { return false }
 		e.Running = Running{Answers: true, Enrolled: true, Uptime: time.Hour, Peers: peers}
 		problems, advice := Split(append(checkClock(t.Context(), e), checkMesh(t.Context(), e)...))
-		if want := []string{"clock-unsynchronised", id}; len(problems) > 0 || !slices.Equal(ids(advice), want) {
-			t.Errorf("got problems %v and advice %v, want only the advice %v", ids(problems), ids(advice), want)
+		if !slices.Equal(ids(problems), want.problems) || !slices.Equal(ids(advice), want.advice) {
+			t.Errorf("with %d known peers: got problems %v and advice %v, want %+v", peers, ids(problems), ids(advice), want)
 		}
 	}
 }
 
 func TestAdminsAreToldWhatNeedsAttention(t *testing.T) {
-	all := []Finding{{ID: "peers-silent", Severity: Advice}, {ID: "atak-no-client", Severity: Warning}, {ID: "disk-slow", Severity: Warning}, {ID: "clock-unset", Severity: Fault}}
+	all := []Finding{{ID: "no-peer-yet", Severity: Advice}, {ID: "peers-silent", Severity: Warning}, {ID: "atak-no-client", Severity: Warning}, {ID: "disk-slow", Severity: Warning}, {ID: "clock-unset", Severity: Fault}}
 	if got, want := ids(ForAdmins(all)), []string{"disk-slow", "clock-unset"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

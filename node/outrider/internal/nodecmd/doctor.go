@@ -39,7 +39,7 @@ running. Apart from one temporary file and a brief test of the ports, it only
 reads. As root it also sees firewall rules and which program uses a port.
 
 It exits with 10 if it finds a problem. Advice, such as about having only one
-admin, no time server or no node in range, does not affect the exit code.
+admin or no time server, does not affect the exit code.
 
 With --repair it repairs corrupt files of a stopped node and lists what it did.
 The originals go into quarantine (at most 64 files and 64 MB; the oldest are
