@@ -29,9 +29,10 @@ var (
 	release1 = release{"release1", Released, "0.1.0-dev." + Released}
 	release2 = release{"release2", "d9e1c3ad8f4d", "0.1.0-dev.d9e1c3ad8f4d"}
 	release3 = release{"release3", "c2545af2e607", "0.2.0-dev.1446.gc2545af2e607"}
+	release4 = release{"release4", "6a38e8c322ea", "0.3.0-dev.2140.g6a38e8c322ea"}
 
 	// releases lists them all, oldest first.
-	releases = []release{release1, release2, release3}
+	releases = []release{release1, release2, release3, release4}
 )
 
 // Old returns the path of the executable of release 1.

@@ -30,7 +30,7 @@ func TestVersionsSortInCommitOrder(t *testing.T) {
 		command(t, dir, nil, "dpkg", "--compare-versions", strings.Replace(v, "-", "~", 1), "gt", strings.Replace(last, "-", "~", 1))
 		return v
 	}
-	for _, release := range []string{"0.1.0-dev.e654c43", "0.1.0-dev.d9e1c3a", "0.1.0", "0.2.0-dev.1446.gc2545af2e607"} {
+	for _, release := range []string{"0.1.0-dev.e654c43", "0.1.0-dev.d9e1c3a", "0.1.0", "0.2.0-dev.1446.gc2545af2e607", "0.3.0-dev.2140.g6a38e8c322ea"} {
 		above(release, root(t))
 	}
 	git("init")

@@ -12,7 +12,7 @@ import (
 // Every released verb and flag is still accepted, whether or not the help shows it.
 func TestReleasedCommands(t *testing.T) {
 	lists, err := filepath.Glob("../../field-tests/compat/surface/testdata/*/commands.txt")
-	if err != nil || len(lists) < 3 {
+	if err != nil || len(lists) < 4 {
 		t.Fatalf("lists %v: %v", lists, err)
 	}
 	root := tree.Commands()

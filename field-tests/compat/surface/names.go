@@ -124,16 +124,24 @@ func (m *module) names() (lines []string) {
 func (m *module) broken(released []string) (lines []string) {
 	holds := map[string]bool{}
 	for _, line := range m.names() {
-		holds[line] = true
+		holds[withoutInternalPaths(line)] = true
 	}
 	// A value's method is also its pointer's, and a direct field serves for a promoted one.
 	stronger := strings.NewReplacer(" (*) ", " ", " promoted ", " field ")
 	for _, line := range released {
-		if now := m.followAliases(line); !holds[now] && !holds[stronger.Replace(now)] {
+		if now := withoutInternalPaths(m.followAliases(line)); !holds[now] && !holds[stronger.Replace(now)] {
 			lines = append(lines, line)
 		}
 	}
 	return lines
+}
+
+var internalPath = regexp.MustCompile(`(?:\w+/)*\binternal/(?:\w+/)*`)
+
+// withoutInternalPaths identifies the types of internal packages by package name and type name
+// alone. No other module can import such a package, so moving it breaks no program.
+func withoutInternalPaths(line string) string {
+	return internalPath.ReplaceAllString(line, "internal/")
 }
 
 var qualifiedName = regexp.MustCompile(`([\w/.]*\w)\.(\w+)`)

@@ -113,3 +113,21 @@ func TestOnlyBreakingChangesAreReported(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestOnlyInternalPackagesMayMove(t *testing.T) {
+	for _, c := range []struct {
+		was, is string
+		same    bool
+	}{
+		{"[]node/internal/status.Link", "[]node/internal/admin/status.Link", true},
+		{"*node/internal/status.Link", "*internal/status.Link", true},
+		{"node/internal/status.Link", "node/internal/radio.Link", false},
+		{"node/internal/status.Link", "node/internal/status.Peer", false},
+		{"node/status.Link", "node/admin/status.Link", false},
+		{"node/status.Link", "node/internal/status.Link", false},
+	} {
+		if got := withoutInternalPaths(c.was) == withoutInternalPaths(c.is); got != c.same {
+			t.Errorf("%s counts as %s: got %v, want %v", c.is, c.was, got, c.same)
+		}
+	}
+}
