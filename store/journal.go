@@ -99,7 +99,7 @@ const journalLoss = "was damaged or gone: the commits that can be read were save
 func (s *Store) recoverJournal() error {
 	path := filepath.Join(s.dir, "journal")
 	s.log = segment.New(s.o.FS, s.payloadDir())
-	s.index = journal.New(journal.Config{Index: s.kv, Segments: s.log, FS: s.o.FS, Path: path, MakeRoom: s.release})
+	s.index = journal.New(journal.Config{Index: s.kv, Segments: s.log, FS: s.o.FS, Path: path, MakeRoom: s.release, Log: s.o.Log})
 	lost, err := s.index.Recover()
 	if err == nil && lost {
 		s.o.Shelf.Lose(path, journalLoss)

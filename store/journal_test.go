@@ -270,6 +270,34 @@ func TestJournalRetriesAFullDiskButNoFailedSync(t *testing.T) {
 	}
 }
 
+func TestJournalWritesARecordAgainAfterAnIOError(t *testing.T) {
+	sc, dir, d := newScript(t, 100, 100), t.TempDir(), storetest.NewDisk()
+	s := openJournaled(t, dir, store.Options{FS: d})
+	var ops []string
+	d.OnOp = func(op, _ string) error {
+		ops = append(ops, op)
+		if len(ops) == 2 || len(ops) == 3 {
+			return syscall.EIO
+		}
+		return nil
+	}
+	must(t, s.Commit(t.Context(), sc.ops(0)...))
+	must(t, s.Failing())
+	if want := []string{"write", "sync", "write", "write", "sync"}; !slices.Equal(ops, want) {
+		t.Errorf("operations = %v, want %v", ops, want)
+	}
+
+	d.OnOp = func(string, string) error { return syscall.EIO }
+	wantErr(t, s.Commit(t.Context(), sc.ops(1)...), store.ErrBroken)
+	d.OnOp = nil
+	must(t, s.Close())
+	s = open(t, dir, store.Options{FS: d.PowerCut(rand.New(rand.NewPCG(1, 1)))})
+	defer s.Close()
+	if got := sc.prefix(t, s); got != 1 {
+		t.Errorf("transactions after a power cut = %d, want the acknowledged one", got)
+	}
+}
+
 func TestStagingGoesOnDuringASyncAndSharesTheNext(t *testing.T) {
 	sc := newScript(t, 100, 100, 100, 100, 100)
 	var stall atomic.Bool

@@ -13,6 +13,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,7 @@ type Config struct {
 	FS       vfs.FS
 	Path     string      // of the journal
 	MakeRoom func() bool // frees space on a full disk, and reports whether it could
+	Log      *slog.Logger
 }
 
 // A DB is the index together with the changes that have not reached it yet. Stop must not
@@ -218,11 +220,8 @@ func (d *DB) appendRecord(staged *record) error {
 		}
 		logged = r.layer
 	}
-	if _, err := d.file.WriteAt(encodeBlocks(d.generation, body), int64(d.nextBlock)*blockSize); err != nil {
+	if err := d.writeBlocks(encodeBlocks(d.generation, body)); err != nil {
 		return err
-	}
-	if err := d.file.Sync(); err != nil {
-		return fmt.Errorf("sync: %v", err) // %v: a failed sync must not be retried as a full disk
 	}
 	d.syncs.Add(1)
 	d.nextBlock += blocksFor(body)

@@ -31,13 +31,19 @@ func (f osFile) Size() (int64, error) {
 	return info.Size(), nil
 }
 
-// Sync uses fdatasync, which covers the data and a changed size.
+// Sync uses fdatasync, which covers the data and a changed size. After a failure Linux keeps
+// the unwritten pages in its cache as if they were on the disk. Sync then evicts the file, so that
+// a restarted node does not build on data that a power cut would take away.
 func (f osFile) Sync() error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))
-		if !errors.Is(err, unix.EINTR) {
-			return err
+		if errors.Is(err, unix.EINTR) {
+			continue
 		}
+		if err != nil {
+			_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // the caller gets the sync's error
+		}
+		return err
 	}
 }
 
