@@ -60,6 +60,8 @@ func (x Explanation) sentence() string {
 		return fmt.Sprintf("It is on its way to %s.", x.Peer.Short())
 	case WaitSpace:
 		return fmt.Sprintf("%s has no space for it.", x.Peer.Short())
+	case WaitPeerStore:
+		return fmt.Sprintf("%s could not store it.", x.Peer.Short())
 	case WaitContact:
 		return "No neighbour is in contact."
 	case WaitReceipt:

@@ -27,7 +27,7 @@ type Explanation struct {
 	Budget     int  // replicas this copy may still make
 	Back       bool // known to this node and its readers' only
 	Waits      Wait
-	Peer       identity.NodeID // the neighbour it waits for: WaitSending, WaitPeer, WaitSpace
+	Peer       identity.NodeID // the neighbour it waits for: WaitSending, WaitPeer, WaitSpace, WaitPeerStore
 	Sent       int             // of Size, with WaitSending
 
 	// Way is "flood", "spray" or "control"; Why is one English sentence.
@@ -60,20 +60,21 @@ type Wait uint8
 
 // The waits.
 const (
-	WaitNothing Wait = iota // it is not held
-	WaitDisk                // the store is writing it
-	WaitContact             // no neighbour is in contact
-	WaitSending             // it is being sent to Peer
-	WaitPeer                // it is on its way to Peer: offered, queued, or not yet answered
-	WaitReceipt             // every neighbour in contact has it
-	WaitReader              // its last replica waits for its reader or for a path to it
-	WaitTurn                // other bundles go first on the links
-	WaitOpened              // its readers' nodes have it
-	WaitSpace               // Peer has refused it for want of space
+	WaitNothing   Wait = iota // it is not held
+	WaitDisk                  // the store is writing it
+	WaitContact               // no neighbour is in contact
+	WaitSending               // it is being sent to Peer
+	WaitPeer                  // it is on its way to Peer: offered, queued, or not yet answered
+	WaitReceipt               // every neighbour in contact has it
+	WaitReader                // its last replica waits for its reader or for a path to it
+	WaitTurn                  // other bundles go first on the links
+	WaitOpened                // its readers' nodes have it
+	WaitSpace                 // Peer has refused it for want of space
+	WaitPeerStore             // Peer has failed to store it
 )
 
 func (w Wait) String() string {
-	return [...]string{"nothing", "disk", "contact", "sending", "peer", "receipt", "reader", "turn", "opened", "space"}[w]
+	return [...]string{"nothing", "disk", "contact", "sending", "peer", "receipt", "reader", "turn", "opened", "space", "peer-store"}[w]
 }
 
 // Explain tells how a bundle stands.
@@ -135,14 +136,20 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 	}
 }
 
-// explainRefusal names a neighbour that has no space for a bundle, unless the bundle is on its
+// explainRefusal names a neighbour that could not store a bundle, unless the bundle is on its
 // way to another.
 func (m *Machine) explainRefusal(x *Explanation, slot uint32) {
 	for l := range m.links.Ready() {
-		if m.transfer.LacksSpace(l, m.idx.Ref(slot)) && (x.Peer.IsZero() || x.Peer == l.Peer.ID) {
-			x.Waits, x.Peer = WaitSpace, l.Peer.ID
-			return
+		code, refused := m.transfer.Refusal(l, m.idx.Ref(slot))
+		toAnother := !x.Peer.IsZero() && x.Peer != l.Peer.ID
+		if !refused || toAnother {
+			continue
 		}
+		x.Waits, x.Peer = WaitSpace, l.Peer.ID
+		if code == CodeFailed {
+			x.Waits = WaitPeerStore
+		}
+		return
 	}
 }
 

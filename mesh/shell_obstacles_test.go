@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,9 +30,9 @@ type faultyDisk struct {
 	badProof  int  // the same for the proof of a group
 	stuck     bool // writing does not cure them
 	free      int64
-	noBundles bool // there is no space for them either
-	failures  int  // of reads
-	written   int  // leaves, those that were refused too
+	commitErr error // the result of every commit, if set
+	failures  int   // of reads
+	written   int   // leaves, those that were refused too
 }
 
 func (d *faultyDisk) set(change func()) {
@@ -92,8 +93,8 @@ func (d *faultyDisk) WriteProof(ctx context.Context, root blob.Root, group int, 
 func (d *faultyDisk) CommitEach(ctx context.Context, txns [][]mesh.Op) []error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.noBundles {
-		return slices.Repeat([]error{mesh.ErrStoreFull}, len(txns))
+	if d.commitErr != nil {
+		return slices.Repeat([]error{d.commitErr}, len(txns))
 	}
 	return d.Store.CommitEach(ctx, txns)
 }
@@ -333,20 +334,28 @@ func TestDamageOnASharedChannel(t *testing.T) {
 }
 
 func TestRefusalForSpaceIsExplained(t *testing.T) {
+	refusalIsExplained(t, mesh.ErrStoreFull, mesh.WaitSpace)
+}
+
+func TestANeighboursDiskErrorIsExplained(t *testing.T) {
+	refusalIsExplained(t, syscall.EIO, mesh.WaitPeerStore)
+}
+
+func refusalIsExplained(t *testing.T, cause error, want mesh.Wait) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := startReader(t, 1, mesh.Limits{}), startReader(t, 2, mesh.Limits{})
-		b.disk.set(func() { b.disk.noBundles = true })
+		b.disk.set(func() { b.disk.commitErr = cause })
 		join(t, a.testNode, b.testNode, 1, lan)
 		msg, _ := makeBundle(t, tagOf(9), 1, 500, bundle.Routine)
 		submit(t, a.testNode, msg)
 		time.Sleep(time.Minute)
-		if got := a.Explain(msg.ID()); got.Waits != mesh.WaitSpace || got.Peer != b.id {
-			t.Errorf("it waits for %v at %v, want space at %v", got.Waits, got.Peer, b.id)
+		if got := a.Explain(msg.ID()); got.Waits != want || got.Peer != b.id {
+			t.Errorf("it waits for %v at %v, want %v at %v", got.Waits, got.Peer, want, b.id)
 		}
-		b.disk.set(func() { b.disk.noBundles = false })
+		b.disk.set(func() { b.disk.commitErr = nil })
 		time.Sleep(30 * time.Minute)
 		if got := a.Explain(msg.ID()).Waits; got != mesh.WaitReceipt {
-			t.Errorf("with space again it waits for %v, want the receipt", got)
+			t.Errorf("with a working store it waits for %v, want the receipt", got)
 		}
 	})
 }

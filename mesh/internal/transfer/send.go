@@ -198,6 +198,9 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 	if e == nil {
 		return false
 	}
+	if e.Is(index.FlagOwn) && !o.purged {
+		tr.noteRefusal(l, o.at, code)
+	}
 	if code >= frame.NumCodes {
 		code = frame.CodeFailed // of a later version
 	}
@@ -205,9 +208,6 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 		l.NoteOutcome(code)
 	}
 	tr.router.Acknowledged(l, o.at, o.purged, code)
-	if e.Is(index.FlagOwn) && !o.purged {
-		tr.noteSpace(l, o.at, code == frame.CodeNoSpace)
-	}
 	switch code {
 	case frame.CodeDurable:
 		if !o.purged {
@@ -236,21 +236,24 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 	return retry
 }
 
-// noteSpace records whether a neighbour has refused an own bundle for want of space.
-func (tr *Manager) noteSpace(l *link.Link, at index.Ref, refused bool) {
+// noteRefusal records whether a neighbour's store has refused an own bundle.
+func (tr *Manager) noteRefusal(l *link.Link, at index.Ref, code frame.Code) {
 	ls := tr.on(l)
-	if !refused {
-		delete(ls.noSpace, at)
+	if code != frame.CodeNoSpace && code != frame.CodeFailed {
+		delete(ls.refusals, at)
 		return
 	}
-	if ls.noSpace == nil || len(ls.noSpace) >= maxRefusals {
-		ls.noSpace = map[index.Ref]bool{}
+	if ls.refusals == nil || len(ls.refusals) >= maxRefusals {
+		ls.refusals = map[index.Ref]frame.Code{}
 	}
-	ls.noSpace[at] = true
+	ls.refusals[at] = code
 }
 
-// LacksSpace reports whether a neighbour's last answer to an own bundle was that it has no space.
-func (tr *Manager) LacksSpace(l *link.Link, at index.Ref) bool { return tr.on(l).noSpace[at] }
+// Refusal returns a neighbour's last answer to an own bundle, if it was CodeNoSpace or CodeFailed.
+func (tr *Manager) Refusal(l *link.Link, at index.Ref) (code frame.Code, refused bool) {
+	code, refused = tr.on(l).refusals[at]
+	return code, refused
+}
 
 // carried counts a neighbour that accepted custody.
 func (tr *Manager) carried(l *link.Link, e *index.Entry, spare bool) {

@@ -45,8 +45,8 @@ type linkState struct {
 	reserved  [routing.Levels][]*outgoing // replicas that are ready to send
 	reserving int                         // replicas whose budget is being written
 	unacked   map[uint64]*outgoing
-	hints     map[bundle.ID]int  // offsets at which the neighbour can resume
-	noSpace   map[index.Ref]bool // own bundles that it has refused for want of space
+	hints     map[bundle.ID]int        // offsets at which the neighbour can resume
+	refusals  map[index.Ref]frame.Code // own bundles that its store has refused
 }
 
 // Router is what this package needs of a router.Router.
