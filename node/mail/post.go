@@ -161,6 +161,9 @@ func (p *Post) Arrivals() (atStart, now uint64, ok bool) { return p.d.Agent.Arri
 // Explain implements chat.Agent. It returns a bundle's delivery state and its known carriers.
 func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	x := p.d.Agent.Explain(id)
+	if x.Waits == mesh.WaitPeerStore && x.Peer == p.d.CoreNode {
+		x.Waits = mesh.WaitTurn // any upload can end so; the gateway's state has the reason
+	}
 	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: waitReason(x), Peer: x.Peer}
 	out.Damaged = x.Own && x.State == mesh.StateRefused
 	out.DialsFail = x.Waits == mesh.WaitContact && p.d.FailingDials != nil && len(p.d.FailingDials()) > 0
@@ -185,6 +188,8 @@ func waitReason(x mesh.Explanation) chat.Sentence {
 		return chat.Sentence{Code: "on_its_way", Args: map[string]any{"node": x.Peer.Short()}}
 	case mesh.WaitSpace:
 		return chat.Sentence{Code: "no_space_at", Args: map[string]any{"node": x.Peer.Short()}}
+	case mesh.WaitPeerStore:
+		return chat.Sentence{Code: "not_stored_at", Args: map[string]any{"node": x.Peer.Short()}}
 	case mesh.WaitReceipt:
 		return chat.Sentence{Code: "neighbours_had"}
 	case mesh.WaitReader:

@@ -69,7 +69,7 @@ func Routes(f Fleet) (t httpd.Table) {
 		Summary: "Check this node's liveness", Response: wire.Pulse{},
 		Text: "The installed program reads this from a new version during its trial period. It has `version` and `contact`, " +
 			"which counts a node or the core but not a USB drive. On trial, `contact` means that the test message was " +
-			"acknowledged, and `not_stored` is true until that message is stored.",
+			"acknowledged, and `not_stored` is true until that message is stored. `disk_failing` is true while a disk error stops the store.",
 	})
 	t.Handle("POST /v1/nodes/ask", httpd.Admins, order(f.Ask)).Describe(httpd.Doc{
 		Summary: "Ask nodes to report", Request: wire.NodesCall{}, Response: wire.Nodes{},

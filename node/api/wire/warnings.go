@@ -21,7 +21,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"config_unverified", "a policy was applied while the clock was not confirmed; its dates are judged again when it is", "connect GPS or NTP"},
 	{"config_waits", "a policy allows forwarding out of the network, but that stays off until this node's clock is confirmed", "check the clock, then confirm today's date (outrider clock confirm)"},
 	{"device_ends", "a user's device certificate expires within 30 days", "the user logs in on this node once"},
-	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount), then restart the node; outrider doctor tells more"},
+	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount); the node restarts by itself once the disk works; outrider doctor tells more"},
 	{"disk_full", "the disk of this node is nearly full: what is here can be read, but new messages and files are refused", "free space on the disk; the node resumes automatically"},
 	{FileFailed, "a file for a user of this node has failed: it is damaged on its sender's node", "ask its sender to send it again, and delete the failed message; outrider file list shows which"},
 	{"files_repaired", "files of this node were corrupt on disk, and were repaired as far as possible", "outrider doctor tells which; check the disk, and remove the note with outrider doctor --repair --forget"},

@@ -152,6 +152,7 @@ var sayEN = map[string]template{
 	"last_replica":   all("Its last replica waits for its recipient or for a path to it."),
 	"its_turn":       all("It waits for its turn on a link."),
 	"no_space_at":    all("The node {node} has refused it for lack of space."),
+	"not_stored_at":  all("The node {node} could not store it; its disk may be failing. It will be sent again."),
 	"at_readers":     all("It is at the nodes of its recipients and waits to be opened."),
 	"straight":       all("It goes straight to its recipients; nobody else carries it."),
 	"spread":         all("Others carry it too: a recipient is unreachable, or did not open it at once."),
