@@ -57,7 +57,7 @@ func (n *member) configLinks() configlink.Service {
 func (n *member) newFleet() *fleet.Manager {
 	return fleet.Open(fleet.Deps{
 		Box: n.box, Home: n.home, Roster: n.roster, Agent: n.agent, Blobs: n.store.Blobs(), Clock: n.clock, Settings: n.cfg, Version: n.version, Log: n.log,
-		Core: uplink.CoreNode, Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName,
+		Core: uplink.CoreNode, Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName, Failing: n.disk.Failing,
 		Card: n.listeners.Page.Card, Usage: n.activity.Report, Stick: n.drives.Syncing, Heard: n.monitor.Heard, Policies: n.rules.State,
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
 			return n.admin.Dated(n.admin.Key(ctx, password))

@@ -33,6 +33,7 @@ import (
 	"outrider/node/tak"
 	"outrider/node/uplink"
 	"outrider/offline/federation"
+	"outrider/store/keep"
 )
 
 // assemble makes the components of a member, each after those that it calls. Events flow the
@@ -145,7 +146,10 @@ func (n *member) assembleChat() (err error) {
 
 // assembleOperations makes the uplink, and what maintains and observes the other components.
 func (n *member) assembleOperations() {
-	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
+	n.disk = disk.New(disk.Deps{
+		Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log,
+		Restart: n.box.Reexec, Restarts: keep.NewRestarts(n.home.Place("db", "restarts")),
+	})
 	n.unit = n.newGateways()
 	n.core = n.newUplink()
 	n.rotation = &trust.Rotation{

@@ -1,5 +1,6 @@
 // Package disk monitors the disk that holds the data directory. An unplugged USB drive or a
-// card that rejects writes is reported at once, before messages are lost. Create a Watch with
+// card that rejects writes is reported at once, before messages are lost. When the disk works
+// again after an error that has stopped the store, the node is restarted. Create a Watch with
 // New, and call its Run method.
 package disk
 
@@ -29,6 +30,9 @@ type Deps struct {
 	Floor   uint64      // bytes of the disk that must stay free
 	Shelf   *keep.Shelf // the node's redundant small files, with notes of their repairs
 	Log     *slog.Logger
+
+	Restart  func()         // stops the node and starts it again; nil leaves that to the operator
+	Restarts *keep.Restarts // limits Restart
 }
 
 // A Watch monitors the disk, and logs each failure and recovery once.
@@ -76,10 +80,10 @@ func (w *Watch) Missing() uint64 {
 	return 0
 }
 
-// Run checks the disk until ctx ends. It logs failures and recoveries, resumes a read-only
-// store when there is space again, and maintains the space that the store sets aside for a full
-// disk. It returns an error if the data directory was replaced, because anything written to the
-// old one would be lost.
+// Run checks the disk until ctx ends. It logs failures and recoveries, restarts the node after a
+// passing failure, resumes a read-only store when there is space again, and maintains the space
+// that the store sets aside for a full disk. It returns an error if the data directory was
+// replaced, because anything written to the old one would be lost.
 func (w *Watch) Run(ctx context.Context) error {
 	tick := time.NewTimer(sleep.Aligned(checkInterval))
 	defer tick.Stop()
@@ -93,12 +97,28 @@ func (w *Watch) Run(ctx context.Context) error {
 		if err := w.d.Present(); errors.Is(err, home.ErrReplaced) {
 			return fmt.Errorf("%w; restart the node to use the one that is there now", err)
 		}
-		if w.logChange() != "" || !w.resumeStore() || time.Since(w.began) < reserveAfter {
+		if w.logChange() != "" {
+			w.restartIfDue()
+			continue
+		}
+		if !w.resumeStore() || time.Since(w.began) < reserveAfter {
 			continue
 		}
 		if err := w.d.Store.KeepReserve(); err != nil {
 			w.d.Log.Debug("no space is set aside for a full disk", "err", err)
 		}
+	}
+}
+
+// restartIfDue restarts a failing node if its disk takes writes again and the limit allows it.
+// Until then the node stays up, to show its messages and to report the failure.
+func (w *Watch) restartIfDue() {
+	if w.d.Restart == nil || w.d.Present() != nil {
+		return
+	}
+	if w.d.Restarts.Take() {
+		w.d.Log.Warn("the disk accepts writes again: restarting the node; users must log in again")
+		w.d.Restart()
 	}
 }
 
@@ -126,7 +146,7 @@ func (w *Watch) logChange() (why string) {
 	case why == "":
 		w.d.Log.Info("the node's disk is there again")
 	default:
-		w.d.Log.Error("cannot write to the node's disk: check it, then restart the node", "err", why)
+		w.d.Log.Error("cannot write to the node's disk: check it", "err", why)
 	}
 	w.logged = why
 	return why

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -39,5 +40,23 @@ func TestToldOnce(t *testing.T) {
 	w.logChange()
 	if text := log.String(); strings.Count(text, "cannot write to the node's disk") != 1 || strings.Count(text, "there again") != 1 {
 		t.Errorf("the log says %q", text)
+	}
+}
+
+func TestRestartsNeedTheDataDirectoryAndAreLimited(t *testing.T) {
+	gone, restarts := errors.New("the folder is gone"), 0
+	w := New(Deps{
+		Present: func() error { return gone }, Log: slog.New(slog.DiscardHandler),
+		Restart: func() { restarts++ }, Restarts: keep.NewRestarts(filepath.Join(t.TempDir(), "restarts")),
+	})
+	w.restartIfDue()
+	if restarts != 0 {
+		t.Errorf("restarts without the data directory = %d, want 0", restarts)
+	}
+	gone = nil
+	w.restartIfDue()
+	w.restartIfDue()
+	if restarts != 1 {
+		t.Errorf("restarts after two checks = %d, want 1", restarts)
 	}
 }

@@ -48,6 +48,7 @@ type Box struct {
 	File    func() (config.Config, error)        // reads the settings file, without remote settings
 	Editor  config.Editor                        // saves settings that the node changes while it runs
 	Restart func()                               // stops the node, so that its supervisor starts it again
+	Reexec  func()                               // stops the node and starts it again in the same process, unseen by a supervisor
 
 	HostHelper string // the socket of the package's privileged helper, or ""
 }
@@ -55,6 +56,7 @@ type Box struct {
 // Deps holds what a Manager needs from its node.
 type Deps struct {
 	Box
+	Failing  func() string // why the disk rejects writes, or ""; may be nil
 	Home     *home.Home
 	Roster   *roster.Roster
 	Agent    *mesh.Shell

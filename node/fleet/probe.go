@@ -61,6 +61,7 @@ func (m *Manager) Pulse() wire.Pulse { return m.probe.pulse() }
 
 func (pr *probe) pulse() wire.Pulse {
 	p := wire.Pulse{Version: pr.env.Version, Contact: slices.ContainsFunc(pr.env.Agent.Neighbours(), func(n mesh.Neighbour) bool { return pr.env.isNodeOrCore(n.Peer) })}
+	p.DiskFailing = pr.env.Failing != nil && pr.env.Failing() != ""
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	if pr.wanted {

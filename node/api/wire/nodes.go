@@ -94,7 +94,8 @@ type Pulse struct {
 	Version string `json:"version"`
 	Contact bool   `json:"contact"` // with a node or the core; a USB drive does not count
 
-	NotStored bool `json:"not_stored,omitempty"` // the trial's test message is not stored yet
+	NotStored   bool `json:"not_stored,omitempty"`   // the trial's test message is not stored yet
+	DiskFailing bool `json:"disk_failing,omitempty"` // a disk error has stopped the store
 }
 
 // A NodesCall is the body of the endpoints under /v1/nodes and /v1/updates. Each uses some of

@@ -102,17 +102,24 @@ func (c *child) wait(ctx context.Context) error {
 func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (why string) {
 	begun := time.Now()
 	var first, last time.Time // times of the first and the latest answer
+	var since time.Time       // start of the trial period, which begins again after a disk error
+	var stored time.Time      // when the node last had a working store, or the disk was at fault
 	contact := false
 	for ctx.Err() == nil {
 		sign, err := g.ask(ctx, t)
 		if err == nil {
 			last = time.Now()
 			if first.IsZero() {
-				first = last
+				first, since, stored = last, last, last
 				g.Log.Info("the node answers", "version", sign.Version)
 				g.Up()
 			}
 			contact = contact || sign.Contact
+			if sign.DiskFailing {
+				since = last
+			} else if !sign.NotStored {
+				stored = last
+			}
 		}
 		select {
 		case <-c.ended:
@@ -132,15 +139,19 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 			}
 		case sign.Version != version:
 			return note.WrongVersion
-		case sign.NotStored && !t.Fallback:
-			if time.Since(first) > nextAnswer.of(t) {
+		case sign.DiskFailing, sign.NotStored && !t.Fallback:
+			if g.awaitDisk(ctx) {
+				last = time.Now()
+				since, stored = last, last
+			}
+			if time.Since(stored) > nextAnswer.of(t) {
 				return note.CannotStore
 			}
 		case t.Contact && !contact:
-			if time.Since(first) > t.Within {
+			if time.Since(since) > t.Within {
 				return note.NoContact
 			}
-		case time.Since(first) >= t.Watch:
+		case time.Since(since) >= t.Watch:
 			return ""
 		}
 		select {

@@ -31,9 +31,10 @@ var ErrBusy = errors.New("another process runs this node")
 
 // A Sign is a node's answer to the supervisor's health check.
 type Sign struct {
-	Version   string
-	Contact   bool // with a neighbour or the core; on trial, one of them has acknowledged the test message
-	NotStored bool // on trial, the test message is not in the store
+	Version     string
+	Contact     bool // with a neighbour or the core; on trial, one of them has acknowledged the test message
+	NotStored   bool // on trial, the test message is not in the store
+	DiskFailing bool // a disk error has stopped the store; the node restarts by itself
 }
 
 // A Guard is the supervisor. It runs a node with the program and settings that the State in its
@@ -94,6 +95,9 @@ func (g *Guard) runOnce(ctx context.Context, s State) error {
 	}
 	if err := g.lockDir(); err != nil {
 		return err
+	}
+	if g.awaitDisk(ctx) && ctx.Err() != nil {
+		return nil
 	}
 	if s.Trial != nil {
 		if over, err := g.runTrial(ctx, &s); over || ctx.Err() != nil {
@@ -172,12 +176,18 @@ func (g *Guard) runTrial(ctx context.Context, s *State) (over bool, err error) {
 		}
 	}
 	if why != "" {
-		g.Log.Warn("rolling back to the previous version and settings", "why", why, "update", t.Update)
+		diskFailed := g.awaitDisk(ctx) || isDiskError(err)
 		if c != nil {
 			c.stop()
 		}
-	}
-	if why == "" {
+		if diskFailed && ctx.Err() != nil {
+			return true, nil
+		}
+		if diskFailed && t.Starts < maxStarts {
+			return g.runTrial(ctx, s) // as after a power cut
+		}
+		g.Log.Warn("rolling back to the previous version and settings", "why", why, "update", t.Update)
+	} else {
 		g.saveStarts(starts{})
 	}
 	s.end(why)

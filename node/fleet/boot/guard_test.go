@@ -30,6 +30,8 @@ type box struct {
 	admin   notetest.Admin
 	contact bool
 	failing bool // the node is expected to end with an error
+
+	storeStopped func() bool // the node's answer; may be nil
 }
 
 func newBox(t *testing.T) *box {
@@ -77,7 +79,7 @@ func (b *box) start(enough func(State) bool) (installed bool, s State) {
 			if len(raw) == 0 {
 				return Sign{}, errors.New("silent")
 			}
-			return Sign{Version: strings.TrimSpace(string(raw)), Contact: b.contact}, nil
+			return Sign{Version: strings.TrimSpace(string(raw)), Contact: b.contact, DiskFailing: b.storeStopped != nil && b.storeStopped()}, nil
 		},
 		Up: func() {
 			go func() {

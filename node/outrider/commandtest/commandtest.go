@@ -35,6 +35,7 @@ func (a adjusted) Up(ctx context.Context, up provision.UpOptions, ready func(pro
 	o := node.Options{Config: up.Config}
 	a.adjust(&o)
 	up.Config, up.Around = o.Config, o.Around
+	up.Box.Reexec = nil // it would replace the test's process
 	return a.Provisioner.Up(ctx, up, ready)
 }
 

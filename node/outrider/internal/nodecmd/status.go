@@ -40,6 +40,9 @@ func showStatus(a *cli.App, s wire.Status) {
 	a.Printf("node     %s\n", cli.Clean(strings.TrimSpace(s.Node+" "+s.Name)))
 	a.Printf("network  %s\n", cli.Clean(network))
 	a.Printf("contact  %s\n", cli.Clean(contactLine(s)))
+	if s.Gateway != nil && s.Gateway.ServiceFails {
+		a.Printf("core     answers, but its disk or its service fails; messages wait (outrider doctor)\n")
+	}
 	for _, c := range s.Channels {
 		a.Printf("channel  %s\n", strings.Join(radioLines(c), "\n         "))
 	}

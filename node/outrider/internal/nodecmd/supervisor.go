@@ -27,17 +27,11 @@ import (
 // given.
 func newSupervisor(a *cli.App, dir, settingsFile string, log *slog.Logger) *boot.Guard {
 	g := &boot.Guard{
-		Dir: dir, Version: a.Version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.Out, Err: a.Err, Log: log,
+		Dir: dir, Version: a.Version, Args: upArgs(a, dir, settingsFile), Env: os.Environ(), Out: a.Out, Err: a.Err, Log: log,
 		Busy:    func() bool { return home.Locked(dir) },
 		Network: func() (identity.NetworkID, bool) { return home.NetworkOf(dir) },
 	}
 	g.Program, _ = os.Executable() // on failure, a trial reports that it cannot start
-	if settingsFile != "" {
-		g.Args = append(g.Args, "--config", settingsFile)
-	}
-	if a.JSON {
-		g.Args = append(g.Args, "--json")
-	}
 	c := cli.NewClient(dir)
 	g.Ask = func(ctx context.Context) (boot.Sign, error) {
 		var p wire.Pulse
@@ -45,6 +39,18 @@ func newSupervisor(a *cli.App, dir, settingsFile string, log *slog.Logger) *boot
 		return boot.Sign(p), err
 	}
 	return g
+}
+
+// upArgs returns the arguments that start this node again, also under another account.
+func upArgs(a *cli.App, dir, settingsFile string) []string {
+	args := []string{"up", "--dir", dir}
+	if settingsFile != "" {
+		args = append(args, "--config", settingsFile)
+	}
+	if a.JSON {
+		args = append(args, "--json")
+	}
+	return args
 }
 
 // expectedVersion returns the version that the node in dir should run: that of an installed

@@ -63,14 +63,25 @@ a child process. See "outrider help updates".`,
 	return c
 }
 
-// runNode runs the node as its folder says, and keeps systemd told, if it listens.
+// runNode runs the node until ctx ends, and starts it again after a passing disk error.
 func runNode(ctx context.Context, a *cli.App, file string) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
+	running, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	err = supervise(running, a, dir, file, func() { stop(errReexec) })
+	if ctx.Err() == nil && stoppedForReexec(running) {
+		return execSelf(upArgs(a, dir, file), a.Env(boot.Guarded) != "")
+	}
+	return err
+}
+
+// supervise runs the program and settings that the data directory names, and reports to systemd.
+func supervise(ctx context.Context, a *cli.App, dir, file string, reexec func()) error {
 	if a.Env(boot.Guarded) != "" { // the supervisor speaks to systemd
-		return serve(ctx, a, dir, file, func(string) {})
+		return serve(ctx, a, dir, file, func(string) {}, reexec)
 	}
 	c, _, err := datadir.LoadSettingsFile(a, file)
 	if err != nil { // said by the node that reads it, which may be of a later version
@@ -82,7 +93,11 @@ func runNode(ctx context.Context, a *cli.App, file string) error {
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer done() // before the wait
-	stop := context.AfterFunc(ctx, func() { notify(log, n, "STOPPING=1") })
+	stop := context.AfterFunc(ctx, func() {
+		if !stoppedForReexec(ctx) { // systemd would kill a service that says so and stays
+			notify(log, n, "STOPPING=1")
+		}
+	})
 	defer stop()
 	answers := alive(dir)
 	var once sync.Once
@@ -107,7 +122,11 @@ func runNode(ctx context.Context, a *cli.App, file string) error {
 	g.Up = func() { ready("up, with an admin's update or settings") }
 	g.Here = func(ctx context.Context) error {
 		defer debug.FreeOSMemory() // a supervisor needs little
-		return serve(ctx, a, dir, file, ready)
+		err := serve(ctx, a, dir, file, ready, reexec)
+		if stoppedForReexec(ctx) {
+			return nil // the disk's error is logged, and must not count against remote settings
+		}
+		return err
 	}
 	g.Become = func() error { return datadir.AsOwner(dir) }
 	if err = g.Run(ctx); errors.Is(err, boot.ErrBusy) {
@@ -120,7 +139,7 @@ func runNode(ctx context.Context, a *cli.App, file string) error {
 }
 
 // serve runs the node in this process, until ctx ends or it has to start anew.
-func serve(ctx context.Context, a *cli.App, dir, file string, ready func(status string)) error {
+func serve(ctx context.Context, a *cli.App, dir, file string, ready func(status string), reexec func()) error {
 	c, _, err := datadir.LoadSettingsFile(a, file)
 	if err != nil {
 		return err
@@ -133,6 +152,7 @@ func serve(ctx context.Context, a *cli.App, dir, file string, ready func(status 
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	o := provision.UpOptions{Dir: dir, Config: c, Version: a.Version, Log: logger(a.Err, c.Log), Box: newBox(a, dir, file, c, done)}
+	o.Box.Reexec = reexec
 	o.Erase = selfEraser(dir, file, c, o.Log)
 	defer datadir.KeepFromSwap(o.Log)()
 	go machine.Trim(ctx)
