@@ -162,6 +162,9 @@ func TestEmptiedCoreHealsByItself(t *testing.T) {
 			return true, nil
 		})
 	}
+	if out, _ := c.Alpha.CLI(c.ctx, "", "status"); !strings.Contains(out, "its service fails") {
+		t.Errorf("status = %s, want it to name the core's service", out)
+	}
 	if out, _ := c.Bravo.CLI(c.ctx, "", "doctor", "--json"); !strings.Contains(out, `"core-service"`) || strings.Contains(out, `"core-unreachable"`) {
 		t.Errorf("doctor = %s, want core-service and not core-unreachable", out)
 	}

@@ -34,6 +34,7 @@ type smallCore struct {
 	t       *testing.T
 	dir     string
 	cfg     MailboxConfig
+	server  *exec.Cmd
 	service *MailboxService
 	stop    func() // ends the service
 	roster  *roster.Roster
@@ -53,17 +54,11 @@ func newSmallCore(t *testing.T) *smallCore {
 	succeed(t, err)
 	_, err = Provision(c.dir, Plan{Servers: []string{fmt.Sprint("127.0.0.1:", ports[0])}, Nodes: []string{"a", "b"}, BoxGB: 1, FilesGB: 1})
 	succeed(t, err)
-	bin, err := core.Server()
-	succeed(t, err)
-	server := exec.CommandContext(t.Context(), bin, "-c", "nats-server.conf")
-	server.Dir = filepath.Join(c.dir, "server1")
-	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	succeed(t, server.Start())
-	t.Cleanup(func() { _ = server.Wait() })
-	c.cfg, err = ReadMailboxConfig(server.Dir)
+	c.startServer()
+	c.cfg, err = ReadMailboxConfig(c.server.Dir)
 	succeed(t, err)
 	c.cfg.BoxBytes, c.cfg.FilesBytes = 1e6, 4e6
-	c.cfg.ServerDir, c.cfg.QuotaPercent = server.Dir, 5
+	c.cfg.ServerDir, c.cfg.QuotaPercent = c.server.Dir, 5
 	c.startService()
 
 	now := time.Now().Truncate(time.Minute)
@@ -80,6 +75,17 @@ func (c *smallCore) apply(o roster.Object) {
 	payload, err := c.roster.Seal(o)
 	succeed(c.t, err)
 	succeed(c.t, c.roster.Apply(payload))
+}
+
+func (c *smallCore) startServer() {
+	bin, err := core.Server()
+	succeed(c.t, err)
+	server := exec.CommandContext(c.t.Context(), bin, "-c", "nats-server.conf")
+	server.Dir = filepath.Join(c.dir, "server1")
+	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	succeed(c.t, server.Start())
+	c.t.Cleanup(func() { _ = server.Wait() })
+	c.server = server
 }
 
 func (c *smallCore) startService() {

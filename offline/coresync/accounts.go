@@ -34,7 +34,7 @@ func (a *serverAccounts) restrict(forbidden func(node string) []string) error {
 	if strings.Count(string(raw), "{") != strings.Count(string(raw), "}") { // it may be half copied
 		return errors.New("coresync: accounts.conf is incomplete; copy it to the server again")
 	}
-	conf := withhold(string(raw), forbidden)
+	conf := withhold(shareHealth(string(raw)), forbidden)
 	if conf != string(raw) {
 		a.loaded = ""
 		if err := a.write("accounts.conf", []byte(conf), 0o600); err != nil {

@@ -281,6 +281,9 @@ func (e *Edge) Status() Status {
 			if f := e.live.failure.Load(); f != nil && f.last.Sub(f.first) >= serviceGrace {
 				st.Error, st.Since = f.err, f.first
 			}
+			if since := e.live.diskFailed.Load(); since != nil {
+				st.Error, st.Since = errCoreDisk, *since
+			}
 		}
 	}
 	return st
@@ -364,7 +367,11 @@ func (e *Edge) retry(ctx context.Context, attempt func(*session) error) error {
 		case errors.Is(err, errCrowded):
 			return err
 		case errors.Is(err, errLost), errors.Is(err, ErrFull):
-			if !pause(ctx, s.ctx, retryWait+rand.N(retryJitter)) {
+			wait := retryWait
+			if s.diskFailed.Load() != nil {
+				wait = diskRetryWait
+			}
+			if !pause(ctx, s.ctx, wait+rand.N(retryJitter)) {
 				return ctx.Err()
 			}
 		default:

@@ -46,8 +46,8 @@ type MailboxConfig struct {
 	// Recreate replaces streams of an earlier release, which forbid deletion, by empty ones.
 	Recreate bool
 	// ServerDir is the directory of the provisioned server on this machine, whose accounts the
-	// service restricts. If it is empty, there are no quotas, and only the service itself refuses
-	// revoked nodes.
+	// service restricts, and which it stops for a restart after a disk error. If it is empty, there
+	// are no quotas, and only the service itself refuses revoked nodes.
 	ServerDir string
 	// QuotaPercent is each node's share of a stream that is three quarters full; 0 means no quota.
 	QuotaPercent int
@@ -85,6 +85,8 @@ type MailboxService struct {
 	access   *accessLog
 	accounts serverAccounts
 	quotas   quotas
+
+	diskFails atomic.Bool // disk errors keep the servers from storing mail
 }
 
 // errServiceCut ends a mailbox service whose connection will not come back by itself.
@@ -128,6 +130,13 @@ func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	}
 	if nc.MaxPayload() < maxChunk {
 		return fmt.Errorf("coresync: core service: the servers take messages of %d bytes only, and files need %d: set max_payload to 1MB in their settings", nc.MaxPayload(), maxChunk)
+	}
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if d.cfg.ServerDir != "" { // before makeStreams, which may need the restart
+		watcher.Go(func() { d.watchDisks(ctx, nc) })
 	}
 	if err := d.makeStreams(ctx); err != nil || ctx.Err() != nil {
 		return err
@@ -309,7 +318,11 @@ func (d *MailboxService) sender(m *nats.Msg) (node string, ok bool) {
 func (d *MailboxService) respond(m *nats.Msg, a answer) {
 	raw, err := identity.Marshal(a)
 	if err == nil {
-		err = m.Respond(raw)
+		reply := &nats.Msg{Data: raw}
+		if d.diskFails.Load() {
+			reply.Header = nats.Header{headerDiskFails: {"1"}}
+		}
+		err = m.RespondMsg(reply)
 	}
 	if err != nil {
 		d.log.Warn("the core service cannot send an answer", "err", err)

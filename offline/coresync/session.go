@@ -59,9 +59,10 @@ type session struct {
 	access     atomic.Bool   // it speaks version 4
 	rationed   atomic.Bool   // the server has refused mail, which therefore goes through the mailbox service
 
-	failure   atomic.Pointer[serviceFailure] // nil while the mailbox service works
-	condition *wake.Signal                   // notified when failure changes; may be nil
-	batches   batcher                        // collects uploads into batches
+	failure    atomic.Pointer[serviceFailure] // nil while the mailbox service works
+	diskFailed atomic.Pointer[time.Time]      // since when answers say that the core cannot store mail; nil while it can
+	condition  *wake.Signal                   // notified when failure or diskFailed changes; may be nil
+	batches    batcher                        // collects uploads into batches
 
 	mu          sync.Mutex
 	published   chan struct{}              // closed by the next publish; nil unless watchPublishes waits for one
@@ -315,6 +316,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		return a, fmt.Errorf("coresync: the core service does not answer: %w", errLost)
 	}
 	s.answeredAfter(time.Since(began))
+	s.noteDisk(reply.Header.Get(headerDiskFails) != "")
 	if q.Ask == askPresent || q.Ask == askList || q.Ask == askHave {
 		s.monitor.meter.lookups.Add(int64(len(raw) + len(reply.Data) + askOverhead))
 	}
@@ -352,6 +354,19 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		s.condition.Notify()
 	}
 	return a, nil
+}
+
+// noteDisk records for the status what an answer says about the core's disks.
+func (s *session) noteDisk(fails bool) {
+	var changed bool
+	if fails {
+		changed = s.diskFailed.CompareAndSwap(nil, new(time.Now()))
+	} else {
+		changed = s.diskFailed.Swap(nil) != nil
+	}
+	if changed {
+		s.condition.Notify()
+	}
 }
 
 // A serviceFailure is a series of requests that the mailbox service has failed.
