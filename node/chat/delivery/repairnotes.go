@@ -147,5 +147,6 @@ func (rn *repairNotes) send(ctx context.Context, to chat.Device, n repair.Note, 
 	if err != nil {
 		return history.SealedRecord{}, err
 	}
+	rn.Cfg.Log.Debug("chat: sending a repair note", "bundle", b.Rec.ID, "answer", n.Answer, "bytes", len(payload))
 	return b.Rec, rn.hist.Writer.Submit(ctx, b.Bundle, rn.epochs.NodesOf(to))
 }

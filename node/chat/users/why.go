@@ -153,7 +153,7 @@ func (vw *views) reasonOf(w *chat.Why) {
 	if say.Known("hint_"+code) && (stuck(m.State) || code == history.ReasonUnread) {
 		w.Todo = toldWith("hint_"+code, about)
 	}
-	if m.State == chat.StateQueued && code == "no_contact" && w.Todo.Code == "" {
+	if m.State == chat.StateQueued && code == "no_contact" && w.Todo.Code == "" && !vw.Cfg.Agent.Contacts().Gateway.ServiceFails {
 		w.Todo = told("move_closer")
 	}
 }
