@@ -72,11 +72,11 @@ func (t *epochTable) lineage(id EpochID) (out []*epoch) {
 	return out
 }
 
-// Info describes an epoch that is held.
+// Info describes an epoch that is held, or that was given to AddDescription.
 func (k *Keyring) Info(id EpochID) (EpochInfo, bool) {
 	k.lock()
 	defer k.mu.Unlock()
-	e := k.epochs.byID[id]
+	e := k.heldOrDescribed(id)
 	if e == nil {
 		return EpochInfo{}, false
 	}
@@ -234,7 +234,7 @@ func (t *epochTable) supersede(c ConversationID) error {
 func (k *Keyring) Sweep() error {
 	k.lock()
 	defer k.mu.Unlock()
-	if err := errors.Join(k.age.Save(k.rec), k.prekeys.Sweep()); err != nil {
+	if err := errors.Join(k.age.Save(k.rec), k.prekeys.Sweep(), k.sweepDescribed()); err != nil {
 		return err
 	}
 	if err := k.epochs.sweep(); err != nil {

@@ -136,6 +136,10 @@ func openJoint(k *Keyring, e *epoch, header, payload []byte) error {
 	if err != nil {
 		return err
 	}
+	return openJointWith(k, e, control, header, payload)
+}
+
+func openJointWith(k *Keyring, e *epoch, control key, header, payload []byte) error {
 	plain, err := control.open(payload[prefixSize:], messageAAD(e.hash, jointAt, header))
 	if err != nil {
 		return forged("open: seal")

@@ -84,6 +84,8 @@ type Keyring struct {
 	replies replyKeys   // that others gave this device
 
 	expected map[identity.Tag]expected // by the tags of their openings
+
+	described map[EpochID]*epoch // known without their secrets; see AddDescription
 }
 
 // base is what the parts of a keyring have in common: the device, where its
@@ -132,6 +134,7 @@ func NewKeyring(v secret.Vault, r secret.Records, self Self, clock func() time.T
 	if err = errors.Join(err, k.epochs.load()); err != nil {
 		return nil, err
 	}
+	k.loadDescribed()
 	if b.box.FellBack() {
 		if err := k.epochs.recover(); err != nil {
 			return nil, err

@@ -1,10 +1,12 @@
 package envelope
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 
+	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 )
 
@@ -85,13 +87,45 @@ func (k *Keyring) OpenReport(tag identity.Tag, header, payload []byte) (Report, 
 		}
 		plain, err := export(w.x, identity.LabelReportSeal).open(payload[encSize:], frameAAD(header))
 		if err == nil {
-			return k.self.readReport(enc, plain, w.purge())
+			return k.self.readReport(k.self.Device, enc, plain, w.purge())
 		}
 	}
 	return Report{}, nil, forged("open report: seal")
 }
 
-func (s *Self) readReport(enc, plain []byte, purge PurgeKey) (Report, *Opened, error) {
+// SealSpare encrypts a report for an archive user who has no usable prekey. It encrypts to a
+// new key of no device, and returns that key.
+func (rp Reporter) SealSpare(network identity.NetworkID, r Report, header func(PurgeKey) ([]byte, error)) ([]byte, SpareKey, error) {
+	var seed key
+	rand.Read(seed[:])
+	public, err := prekey.Public(seed)
+	if err != nil {
+		return nil, SpareKey{}, err
+	}
+	payload, err := rp.Seal(network, identity.PrekeyBundle{Public: public}, r, header)
+	return payload, new(epoch).spareKey(seed), err
+}
+
+// OpenSpareReport is OpenReport for the result of SealSpare.
+func (k *Keyring) OpenSpareReport(spare SpareKey, header, payload []byte) (Report, *Opened, error) {
+	k.lock()
+	defer k.mu.Unlock()
+	if len(payload) < encSize+aeadExtra {
+		return Report{}, nil, malformed("open report")
+	}
+	var nobody identity.DeviceID
+	w, err := decapsulate(k.self.Network, nobody, 0, spare.message(), payload[:encSize])
+	if err != nil {
+		return Report{}, nil, err
+	}
+	plain, err := export(w.x, identity.LabelReportSeal).open(payload[encSize:], frameAAD(header))
+	if err != nil {
+		return Report{}, nil, forged("open report: seal")
+	}
+	return k.self.readReport(nobody, payload[:encSize], plain, w.purge())
+}
+
+func (s *Self) readReport(to identity.DeviceID, enc, plain []byte, purge PurgeKey) (Report, *Opened, error) {
 	var f reportFrame
 	fields, signature, err := unpad(plain, sigSize)
 	if errors.Join(err, identity.UnmarshalOpen(fields, &f)) != nil {
@@ -102,7 +136,7 @@ func (s *Self) readReport(enc, plain []byte, purge PurgeKey) (Report, *Opened, e
 		return Report{}, nil, &UnknownDevice{f.Device}
 	}
 	if !sender.Key.Verify(identity.DomainReportGrant, f.Key[:], f.Grant) ||
-		!identity.PublicKey(f.Key).Verify(identity.DomainReport, slices.Concat(s.Device[:], enc, fields), signature) {
+		!identity.PublicKey(f.Key).Verify(identity.DomainReport, slices.Concat(to[:], enc, fields), signature) {
 		return Report{}, nil, forged("open report: signature")
 	}
 	id := identity.Hash(identity.LabelReportID, fields)

@@ -24,7 +24,7 @@ func FuzzReport(f *testing.F) {
 	add(device, other, self.Device)
 	add(device, granted, identity.DeviceID{1})
 	f.Fuzz(func(t *testing.T, plain []byte) {
-		_, _, err := self.readReport(nil, plain, PurgeKey{})
+		_, _, err := self.readReport(self.Device, nil, plain, PurgeKey{})
 		if err != nil && bytes.Equal(plain, valid) {
 			t.Errorf("got %v, want the report", err)
 		}

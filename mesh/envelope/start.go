@@ -20,6 +20,8 @@ type Recipient struct {
 	Prekey    *identity.PrekeyBundle // see prekey.Choose; not needed if the device gave a reply key
 	Flags     MemberFlags
 	Abroad    Abroad // zero: of this network
+	// Absent makes an archive user a member without a wrap. It then needs a SpareKey for each message.
+	Absent bool
 }
 
 // EpochOptions say what kind of epoch to start.
@@ -252,6 +254,9 @@ func (s *Self) direct(op Op, r roster) (ConversationID, error) {
 func (k *Keyring) outgoing(to []Recipient) (out []*outgoing, err error) {
 	now := k.now()
 	for _, r := range to {
+		if r.Absent {
+			continue
+		}
 		o := &outgoing{to: r}
 		if err := k.choose(o, now); err != nil {
 			return nil, err

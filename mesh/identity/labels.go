@@ -219,6 +219,9 @@ const (
 	LabelFeedSeal  Label = "archive-feed-seal"  // from the shared secret
 	LabelFeedTag   Label = "archive-feed-tag"   // HMAC prefix
 	LabelFeedPurge Label = "archive-feed-purge" // HMAC prefix
+
+	LabelSpareKey     Label = "archive-spare-key"     // HPKE info
+	LabelSpareTransit Label = "archive-spare-transit" // HPKE export
 )
 
 // The repair notes between two devices (node/chat/internal/repair).

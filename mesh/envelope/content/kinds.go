@@ -50,6 +50,9 @@ const (
 	KindArchiveFeed format.Type = 61
 	// KindReports means that the device reads the reports of trackers (envelope.Report).
 	KindReports format.Type = 62
+	// KindAbsentArchive means that the device accepts an epoch whose archive user is absent and, as
+	// an archive user's, takes spare keys (envelope.SpareKey).
+	KindAbsentArchive format.Type = 63
 
 	// KindFetched is the kind of receipt (Tick.Kind) for messages that a client has fetched.
 	// See ClientReport.
@@ -82,7 +85,7 @@ var Understood = withFileKinds(
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
 	uint64(KindCalls), uint64(KindChangeAlerts),
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
-	uint64(KindBorder), uint64(KindArchiveFeed), uint64(KindReports),
+	uint64(KindBorder), uint64(KindArchiveFeed), uint64(KindReports), uint64(KindAbsentArchive),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
 	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact), uint64(KindRepair),
 )
