@@ -31,3 +31,15 @@ func (s State) PinsOtherKey(user identity.UserID, key identity.PublicKey) (other
 	}
 	return other
 }
+
+// Values of the option archive-absent.
+const archiveSend, archiveRefuse = "send", "refuse"
+
+// RefusesWithoutArchive reports whether messages wait while an archive user has no current keys.
+// Otherwise they are sent, and their copies are encrypted to a long-lived key of that user.
+func (s State) RefusesWithoutArchive(preset identity.Preset) bool {
+	if choice := s.Network().ArchiveAbsent; choice != "" {
+		return choice == archiveRefuse
+	}
+	return preset == identity.PresetOpsec
+}

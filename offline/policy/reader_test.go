@@ -49,3 +49,22 @@ func TestMalformedReaderKey(t *testing.T) {
 		}
 	}
 }
+
+func TestOpsecRefusesWithoutTheArchiveUnlessAllowed(t *testing.T) {
+	for _, c := range []struct {
+		preset identity.Preset
+		value  string
+		want   bool
+	}{
+		{identity.PresetStandard, "auto", false},
+		{identity.PresetLean, "auto", false},
+		{identity.PresetOpsec, "auto", true},
+		{identity.PresetOpsec, "send", false},
+		{identity.PresetStandard, "refuse", true},
+	} {
+		s := State{Groups: []Group{{Version: set(t, Default, "archive-absent", c.value)}}}
+		if got := s.RefusesWithoutArchive(c.preset); got != c.want {
+			t.Errorf("%v with %s: refuses = %v, want %v", c.preset, c.value, got, c.want)
+		}
+	}
+}

@@ -87,6 +87,8 @@ type Switches struct {
 	LoginLogo   string // the bytes of a PNG file
 	Hardened    bool   // see State.Hardened
 	ReleaseKey  string // the minisign public key that must have signed the binaries of an update
+
+	ArchiveAbsent string // see State.RefusesWithoutArchive
 }
 
 // Allowed holds the default of every option.
@@ -216,12 +218,14 @@ var Table = []Switch{
 		Help: "on or off: a remembered browser keeps an encrypted copy of recent chats", Says: "browsers keep no chats", may: "read chats without their node"},
 	{Name: "phone-apps", key: 59, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPhoneApps }),
 		Help: "on or off: members can connect ntfy, OwnTracks and Traccar Client", Says: "phone apps are off", may: "use phone apps"},
-	{Name: "compact", key: 60, field: onOffAuto(func(c *Config) *string { return &c.Switches.Compact }),
+	{Name: "compact", key: 60, field: eitherOrAuto(On, Off, func(c *Config) *string { return &c.Switches.Compact }),
 		Help: "on, off or auto: the compact message form; auto uses it if a sender or recipient has a packet radio", Says: "compact messages are %s"},
 	{Name: "meshtastic-bridge", key: 37, Privileged: true, field: keyedLines(readBridge, func(c *Config) *string { return &c.Switches.MeshtasticBridges }),
 		Help: "CHANNEL@NODE: a public room that the node may join to a plain Meshtastic channel; repeatable; none", Says: "public rooms are READABLE BY OTHERS on the Meshtastic channels %s"},
 	{Name: "hardened", key: 34, NetworkWide: true, Privileged: true, field: demands(func(c *Config) *bool { return &c.Switches.Hardened }),
 		Help: "on or off: the rules of outrider network harden (group default only)", Says: "the network is hardened"},
+	{Name: "archive-absent", key: 39, NetworkWide: true, Privileged: true, field: eitherOrAuto(archiveSend, archiveRefuse, func(c *Config) *string { return &c.Switches.ArchiveAbsent }),
+		Help: "send, refuse or auto: messages once the archive's keys have expired; auto refuses under opsec (group default only)", Says: "without current keys of the archive, nodes %s messages"},
 	{Name: "release-key", key: 35, NetworkWide: true, Privileged: true, field: releaseKey(func(c *Config) *string { return &c.Switches.ReleaseKey }),
 		Help: "the minisign public key that must have signed an update's release; none (group default only)", Says: "updates need a release that is signed with the key %s"},
 	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),

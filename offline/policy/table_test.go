@@ -53,6 +53,7 @@ var examples = map[string][3]string{
 	"sso-grace":        {"7d", "12h", "12h"},
 	"login-text":       {"One\nTwo", "none", "One\nTwo"},
 	"login-logo":       {pixel, "none", pixel},
+	"archive-absent":   {"refuse", "send", "refuse"},
 	"release-key":      {builderKey, "none", builderKey},
 
 	"meshtastic-bridge": {"Aid@aaaaaaaa\nTown@bbbbbbbb", "Town@aaaaaaaa", "Aid@aaaaaaaa\nTown@aaaaaaaa"},

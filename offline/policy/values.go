@@ -114,13 +114,13 @@ func onOff(at func(*Config) *bool, onValue, strictValue bool) field {
 	return f
 }
 
-// onOffAuto is the field for an option that leaves the choice to the node unless it is set. Off
-// is stricter than on.
-func onOffAuto(at func(*Config) *string) field {
+// eitherOrAuto is the field for one of two words, or auto, which is stored as "". The word that
+// sorts first is the stricter.
+func eitherOrAuto(one, other string, at func(*Config) *string) field {
 	const auto = "auto"
 	parse := func(text string) (string, error) {
-		if text != On && text != Off && text != auto {
-			return "", errors.New("use on, off or auto")
+		if text != one && text != other && text != auto {
+			return "", fmt.Errorf("use %s, %s or auto", one, other)
 		}
 		return strings.TrimPrefix(text, auto), nil
 	}
