@@ -41,7 +41,8 @@ func JoinRuns(runs []Run) (joined []Run) {
 type NodeProof struct {
 	ID, Name string
 	Runs     []Run
-	Lacking  int // messages or files that the node has listed, and that are overdue
+	Lacking  int   // messages or files that the node has listed, and that are overdue
+	Expired  []Run // messages whose copies the node gave up unconfirmed; Runs may have some of them
 
 	Heard          bool // a list of its messages has come
 	EarlierRelease bool // it is known to send no lists
@@ -53,12 +54,10 @@ const runFormat = "%x %d %d %d %d"
 // Event returns the proof as an event of kind EventNode.
 func (p NodeProof) Event() Event {
 	facts := map[string]string{"name": p.Name}
-	var runs []string
-	for _, r := range p.Runs {
-		runs = append(runs, fmt.Sprintf(runFormat, r.Series, r.First, r.End, r.From, r.Until))
-	}
-	if len(runs) > 0 {
-		facts["runs"] = strings.Join(runs, ", ")
+	for key, runs := range map[string][]Run{"runs": p.Runs, "expired": p.Expired} {
+		if len(runs) > 0 {
+			facts[key] = formatRuns(runs)
+		}
 	}
 	if p.Lacking > 0 {
 		facts["lacking"] = strconv.Itoa(p.Lacking)
@@ -78,13 +77,26 @@ func NodeProofOf(e Event) NodeProof {
 		Heard: e.Facts["heard"] != "", EarlierRelease: e.Facts["earlier_release"] != "", Removed: e.Facts["removed"] != "",
 	}
 	p.Lacking, _ = strconv.Atoi(e.Facts["lacking"]) // absent is 0
-	for text := range strings.SplitSeq(e.Facts["runs"], ", ") {
+	p.Runs, p.Expired = parseRuns(e.Facts["runs"]), parseRuns(e.Facts["expired"])
+	return p
+}
+
+func formatRuns(runs []Run) string {
+	var texts []string
+	for _, r := range runs {
+		texts = append(texts, fmt.Sprintf(runFormat, r.Series, r.First, r.End, r.From, r.Until))
+	}
+	return strings.Join(texts, ", ")
+}
+
+func parseRuns(list string) (runs []Run) {
+	for text := range strings.SplitSeq(list, ", ") {
 		var r Run
 		if _, err := fmt.Sscanf(text, runFormat, &r.Series, &r.First, &r.End, &r.From, &r.Until); err == nil {
-			p.Runs = append(p.Runs, r)
+			runs = append(runs, r)
 		}
 	}
-	return p
+	return runs
 }
 
 // Until returns the end of the last proven period, zero if there is none.

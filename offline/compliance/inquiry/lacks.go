@@ -26,6 +26,7 @@ const (
 	LackPolicy   = "policy"   // versions were replaced before the archiver saw them
 	LackUnopened = "unopened" // messages arrived from a device without a valid key
 	LackListed   = "listed"   // a node listed messages that have not arrived
+	LackExpired  = "expired"  // a node gave up copies that the archive had not confirmed
 	NoteOldKey   = "old_key"  // a record arrived after its sender's key became invalid
 	NoteGap      = "gap"      // a device's message numbers have gaps
 	NoteStart    = "start"    // a policy started or stopped archiving

@@ -69,6 +69,7 @@ func nodeProofs(book compliance.Options) ([]compliance.NodeProof, map[string]*co
 		if e := r.Event(); e.Kind == compliance.EventNode {
 			p := compliance.NodeProofOf(e)
 			p.Runs = compliance.JoinRuns(append(p.Runs, proofs[p.ID].Runs...))
+			p.Expired = compliance.JoinRuns(append(p.Expired, proofs[p.ID].Expired...))
 			proofs[p.ID], newest[p.ID] = p, r
 		}
 		return nil
@@ -88,6 +89,24 @@ func (l *lacks) ofNodes(book compliance.Options) error {
 			}
 			l.add(LackListed, newest[p.ID], "the archive lacks %s that node %s has sent", what, p.Name)
 		}
+		for _, r := range p.Expired {
+			if n := unproven(r, p.Runs); n > 0 {
+				l.add(LackExpired, newest[p.ID], "node %s gave up the copies of %d of its messages and receipts from %s to %s UTC: the archive was out of its reach for too long",
+					p.Name, n, time.Unix(r.From, 0).UTC().Format(time.DateTime), time.Unix(r.Until, 0).UTC().Format(time.DateTime))
+			}
+		}
 	}
 	return err
+}
+
+// unproven counts the messages of r that are in none of the proven runs, which do not overlap. A
+// node also gives up copies that have arrived, if no confirmation comes back.
+func unproven(r compliance.Run, proven []compliance.Run) uint64 {
+	n := r.End - min(r.First, r.End)
+	for _, p := range proven {
+		if first, end := max(r.First, p.First), min(r.End, p.End); p.Series == r.Series && first < end {
+			n -= end - first
+		}
+	}
+	return n
 }

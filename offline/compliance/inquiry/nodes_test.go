@@ -62,3 +62,27 @@ func TestCoverageNamesEveryNodeWithoutProof(t *testing.T) {
 		t.Errorf("missing = %+v, want only %q", l.list, want)
 	}
 }
+
+func TestGapsNameExpiredCopiesThatNeverCame(t *testing.T) {
+	o := compliance.Options{Dir: t.TempDir()}
+	book, err := compliance.OpenBook(o, compliance.Network)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer book.Close()
+	expired := []compliance.Run{{Series: 1, First: 2, End: 9, Until: 60}}
+	for name, proven := range map[string]uint64{"away": 5, "one-way": 9} {
+		p := compliance.NodeProof{ID: name, Name: name, Runs: []compliance.Run{{Series: 1, End: proven}}, Expired: expired}
+		if err := book.Append(compliance.NewEvent(time.Now(), "", p.Event(), name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var l lacks
+	if err := l.ofNodes(o.Book(compliance.Network)); err != nil {
+		t.Fatal(err)
+	}
+	want := "node away gave up the copies of 4 of its messages and receipts from 1970-01-01 00:00:00 to 1970-01-01 00:01:00 UTC: the archive was out of its reach for too long"
+	if len(l.list) != 1 || l.list[0].Text != want || l.list[0].Note {
+		t.Errorf("missing = %+v, want only %q", l.list, want)
+	}
+}
