@@ -130,13 +130,18 @@ func (qu *queue) feedsArchive(u identity.UserID) bool {
 
 // archives reports whether a message is meant for this user's archive.
 func (ib *inbox) archives(b bundle.Bundle) bool {
-	return b.Header.Flags&bundle.FlagArchive != 0 && (ib.arch.Archives() || slices.Contains(ib.arch.State.Past, ib.User))
+	return b.Header.Flags&bundle.FlagArchive != 0 && ib.arch.HasArchived()
 }
 
-// openAndMark is openMessage, and marks what was meant for this user's archive.
+// openAndMark is openMessage, and marks what was meant for this user's archive. At any other
+// user it keeps a copy of content that has bypassed the archive.
 func (ib *inbox) openAndMark(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle) {
 	if !ib.archives(b) {
+		before := len(o.msgs)
 		ib.openMessage(ctx, o, ev, b)
+		if len(o.msgs) > before && isVisible(o.msgs[before].Inner.Type) {
+			o.T.Err = errors.Join(o.T.Err, ib.epochs.KeepReceived(ctx, b, o.msgs[before]))
+		}
 		return
 	}
 	done := len(o.done)

@@ -150,6 +150,13 @@ func (qu *queue) placeArchive(o *Opening, r *history.Record) {
 // and the recall lists the newest encryption first. The entry refers to the oldest encryption
 // that is stored here.
 func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record, rec content.Recall) error {
+	same, err := qu.hist.At(o.T, qu.hist.PlaceKey(m.Epoch, m.Slot, m.Index))
+	if err != nil {
+		return err
+	}
+	if same != nil && same.SentMS == r.SentMS {
+		return nil // it was opened with a spare key before
+	}
 	for _, ref := range rec.Messages {
 		info, ok := qu.epochs.Ring.Info(ref.Epoch)
 		if !ok || int(ref.Slot) >= len(info.Members) || info.Members[ref.Slot].Device != m.Device {

@@ -119,6 +119,11 @@ func (ar *Archive) Reader(u identity.UserID) *readerRecord {
 // Archives reports whether this session's user is an archive user.
 func (ar *Archive) Archives() bool { return ar.Reader(ar.User) != nil }
 
+// HasArchived reports whether this session's user is or was an archive user.
+func (ar *Archive) HasArchived() bool {
+	return ar.Archives() || slices.Contains(ar.State.Past, ar.User)
+}
+
 // LacksReader reports whether the given members lack an archive user who was already designated
 // at sentMS.
 func (ar *Archive) LacksReader(members []envelope.Member, sentMS int64) bool {
@@ -129,17 +134,19 @@ func (ar *Archive) LacksReader(members []envelope.Member, sentMS int64) bool {
 
 // hasReader reports whether the given members include a device of the archive user, flagged as
 // such. The device must be known to belong to that user, so that an invented one does not
-// count.
+// count. It may have expired, or be the user's placeholder.
 func (ar *Archive) hasReader(members []envelope.Member, reader identity.UserID) bool {
 	return slices.ContainsFunc(members, func(m envelope.Member) bool {
 		if m.User != reader || m.Flags&envelope.MemberCompliance == 0 {
 			return false
 		}
-		if m.Device == ar.Device {
+		if m.Device == ar.Device || ar.isPlaceholder(m) {
 			return true
 		}
-		d, ok := ar.Cfg.Roster.Device(m.Device)
-		return ok && d.User == reader
+		if d, ok := ar.Cfg.Roster.Device(m.Device); ok {
+			return d.User == reader
+		}
+		return ar.Cfg.ArchiveKeys != nil && ar.Cfg.ArchiveKeys.WasArchiveDevice(reader, m.Device)
 	})
 }
 

@@ -47,6 +47,10 @@ func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 	for _, r := range s.cfg.Archive.Readers() {
 		h := chat.ArchiveHealth{Reader: chat.Person{ID: r.User, Name: epochs.NameOf(s.cfg.Roster, r.User)}, Here: slices.Contains(hosted, r.User)}
 		h.Keys = h.Here || slices.ContainsFunc(s.cfg.Roster.Devices(r.User), func(d chat.Device) bool { return len(d.Prekeys) > 0 })
+		h.Absence = epochs.ArchiveAbsence(&s.cfg, r.User)
+		if h.Absence.Absent {
+			h.Keys = !h.Absence.Refuses
+		}
 		s.mu.Lock()
 		h.Waiting = len(s.waiting[r.User])
 		s.mu.Unlock()
@@ -63,4 +67,20 @@ func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 		out = append(out, h)
 	}
 	return out
+}
+
+// ArchiveWarnings returns the codes of the node's warnings about an absent archive.
+func (s *Service) ArchiveWarnings() (codes []string) {
+	if s.cfg.Archive == nil {
+		return nil
+	}
+	for _, r := range s.cfg.Archive.Readers() {
+		switch a := epochs.ArchiveAbsence(&s.cfg, r.User); {
+		case a.Refuses:
+			codes = append(codes, "archive_refuses")
+		case !a.Stops.IsZero():
+			codes = append(codes, "archive_stops")
+		}
+	}
+	return codes
 }

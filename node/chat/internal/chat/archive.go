@@ -37,6 +37,8 @@ type Archived struct {
 	// Partner is the label of the archive user's network, if that is a federated network. Such
 	// an archive user gets only the conversations with that network's users.
 	Partner string
+
+	Absence ArchiveAbsence
 }
 
 // A Refused summarises the messages that were refused, or are missing, for one reason.
@@ -158,6 +160,7 @@ type ArchiveHealth struct {
 	Head    ArchiveHead // as last reported by the archiver; zero while the archive user is locked
 	Folder  string      // the directory that the archiver last reported
 	Seen    time.Time   // when the archiver last called
+	Absence ArchiveAbsence
 
 	// Deprecated: use Head.N.
 	Records uint64
