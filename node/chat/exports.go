@@ -35,6 +35,16 @@ type (
 	// An ArchiveKeeper keeps the archive's copies of this node's messages until the archive has
 	// them.
 	ArchiveKeeper = chat.ArchiveKeeper
+	// A SpareKeeper is an ArchiveKeeper that also keeps each message's key, encrypted to the archive.
+	SpareKeeper = chat.SpareKeeper
+	// A SpareInbox is an ArchiveInbox that opens messages with such keys.
+	SpareInbox = chat.SpareInbox
+	// An ArchiveCopy is a message that this node owes to the archive.
+	ArchiveCopy = chat.ArchiveCopy
+	// ArchiveKeys is what is known of archive users beyond the end of their certificates.
+	ArchiveKeys = chat.ArchiveKeys
+	// An ArchiveAbsence describes an archive user whose keys at this node have expired, or soon will.
+	ArchiveAbsence = chat.ArchiveAbsence
 	// A CopyID identifies a message in the lists that a node and the archive exchange.
 	CopyID = chat.CopyID
 	// A CopyState is the status of a message at an archive user's device.

@@ -60,7 +60,7 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 		switch {
 		case err != nil:
 			continue // unreadable rows are reported elsewhere
-		case pr.readerChangedRelease(r), pr.readerMissedEpoch(ctx, r):
+		case pr.readerChangedRelease(r), pr.archiveReturned(r), pr.readerMissedEpoch(ctx, r):
 			err = pr.outbox.reseal(ctx, r)
 		default:
 			err = pr.nextDevices.follow(ctx, r)
@@ -79,6 +79,12 @@ func (pr *progress) readerChangedRelease(r *history.Record) bool {
 		return true
 	}
 	return pr.outbox.canReseal(r) && !r.AllGot() && !r.SealedInVain() && pr.tooCompact(r) && pr.epochs.Reachable(r.To())
+}
+
+// archiveReturned reports whether a reader of an earlier release has refused r for want of an
+// archive that is now back.
+func (pr *progress) archiveReturned(r *history.Record) bool {
+	return pr.outbox.canReseal(r) && !r.SealedInVain() && pr.epochs.ArchiveReturned(r)
 }
 
 // FailUnarchived marks undelivered messages as failed if they were encrypted without a required

@@ -261,7 +261,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if len(others) == 0 && r.Kind == chat.KindRoom {
 		return false, ob.setState(ctx, r, chat.StateFailed, history.FailOutside)
 	}
-	if ob.remarks.Holds(r, others) || ob.awaitsMembers(r) {
+	if ob.remarks.Holds(r, others) || ob.awaitsMembers(r) || ob.arch.Holds(r) {
 		return false, ob.setState(ctx, r, chat.StateWaiting, "")
 	}
 	epoch, err := ob.epochAmong(ctx, r, others)
@@ -330,6 +330,9 @@ func (ob *outbox) storeSealed(ctx context.Context, r *history.Record, b epochs.S
 		}
 		r.File.Blob = &fb.Rec
 		t.AddErr(ob.undelivered.outboxOp(r.Msg, partBlob, fb.Bundle))
+	}
+	if err := ob.epochs.KeepForArchive(ctx, b.Rec.Epoch, b.Bundle, keptFile(r)); err != nil {
+		return err
 	}
 	if r.State != chat.StateQueued {
 		r.State, r.Fail = chat.StateQueued, ""
@@ -534,6 +537,9 @@ func (ob *outbox) SendCall(ctx context.Context, to identity.UserID, c chat.CallS
 	}
 	if err := cmp.Or(ob.marks.MayWriteTo(identity.With(to)), ob.rules.mayReach(identity.With(to))); err != nil {
 		return err
+	}
+	if ob.arch.Refuses() {
+		return fmt.Errorf("chat: the policy allows no call until this node has new keys of the archive: %w", chat.ErrState)
 	}
 	ctx = context.WithoutCancel(ctx)
 	epoch, err := ob.epochs.EpochFor(ctx, identity.With(to), bundle.Immediate)

@@ -139,7 +139,7 @@ func (ep *Epochs) Hand(ctx context.Context, e envelope.EpochID, b bundle.Bundle,
 
 // HandWithFile is Hand for a message that may have a file.
 func (ep *Epochs) HandWithFile(ctx context.Context, e envelope.EpochID, b bundle.Bundle, readers []identity.NodeID, file *chat.KeptFile) error {
-	if err := ep.keepForArchive(ctx, e, b, file); err != nil {
+	if err := ep.KeepForArchive(ctx, e, b, file); err != nil {
 		return err
 	}
 	if ep.Crosses(e) {

@@ -77,8 +77,8 @@ func (ep *Epochs) LoadWraps() error {
 
 // Recipients lists the devices for which a conversation's messages are encrypted: those of the
 // other members, this user's other devices, and those of the archive users. Devices without a
-// usable prekey are left out. It returns false if that leaves no other member, or leaves an
-// archive user without a device.
+// usable prekey are left out. It returns false if that leaves no other member, or if
+// ReaderRecipients does.
 func (ep *Epochs) Recipients(c identity.Conversation) (out []envelope.Recipient, ok bool) {
 	return ep.recipients(ep.people.Others(c))
 }
@@ -139,8 +139,11 @@ func (ep *Epochs) epochAmong(ctx context.Context, c identity.Conversation, other
 		return envelope.EpochID{}, ErrNoKeys
 	}
 	members := []envelope.Member{{User: ep.User, Device: ep.Device}}
-	for _, r := range to {
+	for _, r := range ep.followAbsent(c, to) {
 		members = append(members, envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags})
+	}
+	if err := ep.refreshForRestoredArchive(c, to); err != nil {
+		return envelope.EpochID{}, err
 	}
 	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.usesReplyKeys() && ep.Ring.Outdone(id)) {
 		return id, nil
@@ -344,6 +347,7 @@ func Build(own history.Owner, below history.Parts, d Deps) Parts {
 	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offerCount), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
 	u.Hist.OnShut(func() { u.Epochs.Ring, u.Recs.Vals = nil, nil })
+	u.Hist.OnShut(func() { clear(u.Epochs.spareKeys) })
 	return u
 }
 
@@ -369,6 +373,8 @@ type Epochs struct {
 	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
 	sent     map[bundle.ID]*sentWrap        // wraps that this device has submitted
 	series   map[bundle.ID]series           // series of live positions, by the bundle of the newest
+
+	spareKeys map[bundle.ID]envelope.SpareKey // of archived messages, from their sealing until Hand
 }
 
 // OfEpoch returns the conversation that an epoch belongs to. It returns zero if the epoch is
@@ -393,26 +399,6 @@ func (ep *Epochs) SealedAs(c identity.Conversation) envelope.ConversationID {
 		return envelope.DirectConversation(realm, ep.User, c.ID)
 	}
 	return envelope.GroupConversation(realm, c)
-}
-
-// ReaderRecipients appends the archive users' devices to out. It returns false if an archive
-// user has no usable prekey, in which case nothing may be sent.
-func (ep *Epochs) ReaderRecipients(out []envelope.Recipient) ([]envelope.Recipient, bool) {
-	for _, r := range ep.arch.State.Readers {
-		usable := r.User == ep.User
-		for _, d := range ep.Cfg.Roster.Devices(r.User) {
-			p := ep.PrekeyOf(d)
-			if d.ID == ep.Device || p == nil {
-				continue
-			}
-			usable = true
-			out = append(out, envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: p, Flags: envelope.MemberCompliance})
-		}
-		if !usable {
-			return out, false
-		}
-	}
-	return out, true
 }
 
 // PrekeyOf returns the verified prekey with which to encrypt to a device, or nil if none is usable.

@@ -24,7 +24,7 @@ func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {
 	}
 	archives := 0
 	for i, m := range info.Members {
-		if i == info.Slot {
+		if i == info.Slot || ep.arch.isPlaceholder(m) {
 			continue
 		}
 		if m.Flags&envelope.MemberCompliance != 0 {

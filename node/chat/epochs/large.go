@@ -176,6 +176,7 @@ func (ep *Epochs) Current(c identity.Conversation) (envelope.EpochID, bool) {
 	e, _ := ep.Ring.Newest(ep.SealedAs(c))
 	info, _ := ep.Ring.Info(e)
 	to, _ := ep.Recipients(c)
+	to = ep.followAbsent(c, to)
 	in := map[envelope.Member]bool{}
 	for _, m := range info.Members {
 		in[m] = true

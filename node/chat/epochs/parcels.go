@@ -58,7 +58,7 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 		b, err := bundle.Parse(p.Bundle)
 		if err == nil && b.Header.Flags&bundle.FlagArchive != 0 {
 			e, _ := ep.EpochOf(b.Header.Tag)
-			err = ep.keepForArchive(ctx, e, b, nil)
+			err = ep.KeepForArchive(ctx, e, b, nil)
 		}
 		if err == nil {
 			err = ep.hist.Writer.Submit(ctx, b, p.To)

@@ -57,11 +57,13 @@ func (ep *Epochs) SealAfter(previous bundle.ID, e envelope.EpochID, p bundle.Pre
 		return SealedBundle{}, err
 	}
 	in.FirstHops = ep.hist.FirstHops(h.Tag)
+	spare := d.SpareKey()
 	payload, form, err := d.SealAs(ep.Form(e, in.Type, p), h.Raw(), in)
 	if err != nil {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", err)
 	}
 	b, err := ep.Made(h, payload, key)
+	ep.holdSpareKey(b, spare)
 	b.Rec.Epoch = e
 	b.Rec.Slot = d.Slot()
 	b.Rec.Index = d.Index()
@@ -167,6 +169,11 @@ func (ep *Epochs) SendJoint(ctx context.Context, e envelope.EpochID, kind envelo
 	if err != nil {
 		return err
 	}
+	spare, err := s.SpareKey()
+	if err != nil {
+		return fmt.Errorf("chat: seal: %w", err)
+	}
+	ep.holdSpareKey(b, spare)
 	if err := ep.Hand(ctx, e, b.Bundle, ep.Readers(e)); err != nil {
 		return fmt.Errorf("chat: hand over: %w", err)
 	}

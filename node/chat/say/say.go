@@ -260,4 +260,13 @@ var sayEN = map[string]template{
 	"hint_archive_started":   all("Retry it, then it is archived too; or recall it."),
 	"hint_key_changed":       all("Verify the new key, then retry: it is encrypted for that one; or recall it."),
 	"hint_unknown_id":        all("Compare the identifier with theirs. If it is wrong, recall the message."),
+
+	"archive_absent":            all("This node has no current keys of the archive, so the policy allows only emergencies."),
+	"archive_absent_next":       all("Bring this node into contact with the archive, if only by USB drive, or ask an admin."),
+	"reader_needs_archive":      all("A recipient runs an earlier release, which shows nothing while the archive is absent."),
+	"reader_needs_archive_next": all("Update that node, or bring both nodes into contact with the archive."),
+	"no_archive_keys":           all("This network is archived, and the keys of its archive have not arrived at this node."),
+	"no_archive_keys_next":      all("The message is sent automatically when a contact brings them."),
+	"archive_revoked":           all("The archive user of this network is revoked."),
+	"archive_revoked_next":      all("Reach an admin by other means. The message is sent once they name another, or none."),
 }

@@ -82,7 +82,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 	}
 	u.archiveQueue = &archiveQueue{base: u.base, queue: p.Queue, archivers: &s.archivers, messages: u.messages}
 	u.logbook = &logbook{base: u.base, arch: p.Arch, remarks: p.Remarks, oldKeys: p.OldKeys}
-	u.archiveInbox = &archiveInbox{base: u.base, inbox: p.Inbox, queue: p.Queue, public: key}
+	u.archiveInbox = &archiveInbox{base: u.base, inbox: p.Inbox, queue: p.Queue, arch: p.Arch, epochs: p.Epochs, public: key}
 	u.linkedDevices = &linkedDevices{base: u.base, recs: p.Recs, key: key}
 	u.importer = &importer{
 		base: u.base, people: p.People, rooms: p.Rooms, marks: p.Marks, screens: p.Screens, incoming: p.Incoming,

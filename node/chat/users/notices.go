@@ -123,6 +123,10 @@ func (nt *notices) Archived(context.Context) ([]chat.Archived, error) {
 	for _, r := range nt.arch.State.Readers {
 		a := chat.Archived{By: nt.people.Person(r.User), Since: time.UnixMilli(r.Since), Self: r.User == nt.User}
 		a.Keys = a.Self || slices.ContainsFunc(nt.Cfg.Roster.Devices(r.User), func(d chat.Device) bool { return nt.epochs.PrekeyOf(d) != nil })
+		a.Absence = epochs.ArchiveAbsence(nt.Cfg, r.User)
+		if a.Absence.Absent && !a.Absence.Refuses {
+			a.Keys = true
+		}
 		out = append(out, a)
 	}
 	for _, p := range nt.Cfg.Partners.All() {

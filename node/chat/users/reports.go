@@ -168,11 +168,13 @@ func (rs *Reports) archive(ctx context.Context, from envelope.Reporter, r envelo
 	for _, u := range rs.archiveUsers() {
 		devices, _ := rs.devices(u)
 		sent, err := rs.submit(ctx, from, devices, r, rs.cfg.MaxTTL)
-		if err != nil {
-			return err
+		if err == nil && len(sent) == 0 {
+			err = epochs.KeepReport(ctx, rs.cfg, from, u, r)
 		}
-		if len(sent) == 0 {
+		if errors.Is(err, epochs.ErrNoKeys) {
 			return needsLogin("the archive's node needs an update, or its keys are missing")
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil

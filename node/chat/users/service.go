@@ -301,6 +301,7 @@ func (s *Service) adopt(ctx context.Context, user identity.UserID, keys chat.Key
 		return nil, err
 	}
 	if open, ok := s.Session(user); ok {
+		open.archiveInbox.holdUserKey(keys.User)
 		return open, nil // it may have waited for the lock
 	}
 	if err := s.pins.Load(); err != nil {
@@ -310,6 +311,7 @@ func (s *Service) adopt(ctx context.Context, user identity.UserID, keys chat.Key
 	if err != nil {
 		return nil, fmt.Errorf("chat: unlock: %w", err)
 	}
+	u.archiveInbox.holdUserKey(keys.User)
 	s.mu.Lock()
 	s.sessions[user] = u
 	delete(s.waiting, user)

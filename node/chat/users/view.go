@@ -94,6 +94,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	if u, ok := vw.Cfg.Roster.User(vw.User); ok && u.Frozen && slices.Contains(goesOn, m.State) {
 		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an admin resolves the conflict, your messages are rejected", Hint: "ask an admin; it is then sent automatically"}
 	}
+	if slices.Contains(goesOn, m.State) && vw.epochs.ReaderNeedsArchive(r) {
+		return readerNeedsArchive
+	}
 	if reason := vw.fileReason(r, m); reason.Code != "" {
 		return reason
 	}
@@ -106,15 +109,8 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		if vw.people.All(r.To(), vw.people.Apart) {
 			return chat.Reason{Code: "no_agreement", Text: "no agreement with the network of " + name + " covers you both now", Hint: "it is sent automatically if the admins make one in its lifetime; or recall it"}
 		}
-		if _, ok := vw.epochs.ReaderRecipients(nil); !ok {
-			for _, reader := range vw.arch.State.Readers {
-				if vw.Cfg.Roster.Revoked(reader.User) {
-					return chat.Reason{Code: "archive_revoked", Text: "this network is archived, and its archive user is revoked",
-						Hint: "reach an admin by other means: the message is sent once they name another archive user, or none"}
-				}
-			}
-			return chat.Reason{Code: "no_archive_keys", Text: "this network is archived, and the keys of its archive have not arrived at this node",
-				Hint: "they come automatically with the next contact that has them; the message is then sent automatically"}
+		if reason := vw.archiveReason(r); reason.Code != "" {
+			return reason
 		}
 		if u, _ := vw.Cfg.Roster.User(r.To().User()); u.Frozen {
 			return chat.Reason{Code: "recipient_frozen", Text: "the join link of " + name + " was used twice: nothing is sent until an admin decides who that is",

@@ -117,6 +117,7 @@ func (vw *views) whySent(ctx context.Context, w *chat.Why, r *history.Record) {
 	vw.tallyFact(w, r)
 	vw.repairFacts(w, r)
 	vw.reasonOf(w)
+	vw.archiveFacts(w, r)
 }
 
 // repairFacts tells how often a message was encrypted again, and whether readers are being asked.

@@ -373,6 +373,7 @@ type Config struct {
 	Clock    Clock
 	// ArchiveKeeper may be nil: the archive then gets only what reaches it before the purge.
 	ArchiveKeeper ArchiveKeeper
+	ArchiveKeys   ArchiveKeys // nil: nothing is sent while an archive user has no prekey
 	// Notify tells a user's screens what changed. It must not block and must
 	// not call back.
 	Notify func(user identity.UserID, u Update)
