@@ -83,16 +83,16 @@ func (n *member) usage(context.Context) wire.Usage {
 func (n *member) newArchiveFeed() *archivefeed.Service {
 	rows, _ := mail.ForChat(n.store)
 	return archivefeed.New(archivefeed.Deps{
-		Key: n.home.Key(), Agent: n.agent, Store: rows, Restored: n.home.Restored(), Roster: n.roster, People: n.people, Named: archive.Named{Rules: n.rules},
+		Key: n.home.Key(), Network: n.root.ID(), Agent: n.agent, Store: rows, Restored: n.home.Restored(), Roster: n.roster, People: n.people, Named: archive.Named{Rules: n.rules},
 		Hosted: n.home.Accounts.Users, NameOf: n.peerName, MaxLife: n.root.Preset().MaxDelay(),
 		Now: n.clock.Now, Wake: n.reach.News, Log: n.log,
 		PacketRadio: n.radios.Any, Channel: func() chat.Channel { return monitor.Thinnest(n.agent.Channels()) },
-		Inbox: func(id identity.UserID) chat.ArchiveInbox {
+		Inbox: func(id identity.UserID) archivefeed.Inbox {
 			s, ok := n.chat.Session(id)
 			if !ok {
 				return nil
 			}
-			return users.ArchiveInbox(s)
+			return users.ArchiveInbox(s).(archivefeed.Inbox)
 		},
 	})
 }

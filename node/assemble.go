@@ -127,6 +127,7 @@ func (n *member) assembleChat() (err error) {
 	n.guard = n.newGuard()
 	n.texts = n.newTextBridge()
 	n.feed = n.newArchiveFeed()
+	n.drives.Prepare = n.feed.Flush
 	n.chat = users.NewGuarded(n.chatConfig(), n.guard)
 	n.hosted = directory.Guarded{Local: directory.Local{Roster: n.roster, Rules: n.rules, Chat: n.chat}, Guard: n.guard}
 	n.typing = n.newTyping()

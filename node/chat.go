@@ -29,7 +29,7 @@ func (n *member) chatConfig() chat.Config {
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
 		Emergency:     pocket.Emergency,
-		ArchiveKeeper: n.feed, AllOverIP: func() bool { return monitor.AllOverIP(n.agent.Neighbours(), n.agent.Channels()) },
+		ArchiveKeeper: n.feed, ArchiveKeys: n.people, AllOverIP: func() bool { return monitor.AllOverIP(n.agent.Neighbours(), n.agent.Channels()) },
 		NodeOverIP: func(id identity.NodeID) bool {
 			return monitor.NodesOverIP(n.agent.Neighbours(), n.agent.Channels())[id]
 		},

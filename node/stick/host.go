@@ -18,9 +18,10 @@ import (
 // which is accepted as a neighbour because the operator plugged it in. Host implements
 // [Carrier].
 type Host struct {
-	Roster *roster.Roster
-	Clock  *clocks.Clock
-	Serve  func(context.Context, cla.Link) // runs the mesh protocol until the link ends
+	Roster  *roster.Roster
+	Clock   *clocks.Clock
+	Serve   func(context.Context, cla.Link) // runs the mesh protocol until the link ends
+	Prepare func(context.Context)           // submits, before a sync, the bundles that were put off; may be nil
 
 	active atomic.Int32
 	last   atomic.Pointer[wire.HealthCarry]

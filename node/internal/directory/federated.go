@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/archive"
 	"outrider/node/border"
@@ -97,7 +98,13 @@ func (e Federated) Understands(id identity.UserID, kind uint64) bool {
 	if r, _, covered := e.Border.RosterOf(id); covered {
 		return r.Understands(id, kind)
 	}
-	return e.People.Understands(id, kind)
+	if e.People.Understands(id, kind) {
+		return true
+	}
+	// Only a release that takes spare keys can read what an archive user without prekeys is sent.
+	_, archives := e.ArchiveKey(id)
+	hasPrekeys := func(d chat.Device) bool { return len(d.Prekeys) > 0 }
+	return archives && content.Understood.Has(kind) && !slices.ContainsFunc(e.People.Devices(id), hasPrekeys)
 }
 
 // OwnPolicies applies this network's policies only to its own users. Federated users are

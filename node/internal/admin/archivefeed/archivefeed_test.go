@@ -58,6 +58,7 @@ func FuzzNote(f *testing.F) {
 	f.Add(must(identity.Marshal(note{List: &list{IDs: []byte("odd")}})))
 	f.Add(must(identity.Marshal(note{Copies: [][]byte{{1}}})))
 	f.Add(must(identity.Marshal(note{Request: &request{Missing: bitmapOf([]int{0, 9})}})))
+	f.Add(must(identity.Marshal(note{Keyed: &keyedCopies{Copies: [][]byte{{1}}, Keys: [][]byte{{2}}}})))
 	f.Fuzz(func(t *testing.T, plain []byte) {
 		n, err := parseNote(plain)
 		if err == nil && n.List != nil && len(n.List.ids()) > maxListed {
@@ -79,6 +80,9 @@ type ledgerRig struct {
 	device  chat.Device
 	named   bool
 	updated bool // the archive takes lists
+	expired bool // the device's certificate
+	userKey identity.PublicKey
+	revoked identity.PublicKey
 }
 
 type namedReader struct {
@@ -94,15 +98,28 @@ func (n namedReader) Readers() []chat.ArchiveReader {
 }
 
 func (r *ledgerRig) Elapsed() time.Duration                   { return r.now }
-func (r *ledgerRig) Devices(identity.UserID) []chat.Device    { return []chat.Device{r.device} }
 func (r *ledgerRig) Understands(identity.UserID, uint64) bool { return r.updated }
+
+func (r *ledgerRig) KeyRevoked(key identity.PublicKey) bool { return key == r.revoked }
+
+func (r *ledgerRig) ArchiveKey(identity.UserID) (identity.PublicKey, bool) {
+	return r.userKey, r.userKey != r.revoked
+}
+
+func (r *ledgerRig) Devices(identity.UserID) []chat.Device {
+	if r.expired {
+		return nil
+	}
+	return []chat.Device{r.device}
+}
 
 func newLedgerRig(t *testing.T) *ledgerRig {
 	s := must(store.Open(t.TempDir(), store.Options{}))
 	t.Cleanup(func() { s.Close() })
 	rows, _ := mail.ForChat(s)
 	key := must(identity.NewPrivateKey()).Public()
-	r := &ledgerRig{t: t, device: chat.Device{ID: key.DeviceID(), User: identity.UserID{1}, Key: key}, named: true, updated: true}
+	r := &ledgerRig{t: t, device: chat.Device{ID: key.DeviceID(), User: identity.UserID{1}, Key: key, Prekeys: make([]identity.PrekeyBundle, 1)}, named: true, updated: true}
+	r.userKey = must(identity.NewPrivateKey()).Public()
 	r.ledger = &ledger{d: &Deps{
 		Key: must(identity.NewPrivateKey()), Agent: r, Store: rows, People: r, Named: namedReader{r: r},
 		Now: func() time.Time { return time.Unix(1_800_000_000, 0).Add(r.now) },
@@ -123,7 +140,7 @@ func (r *ledgerRig) send() bundle.Bundle {
 	payload := make([]byte, 226)
 	rand.Read(payload)
 	b := must(bundle.New(bundle.Header{Version: bundle.Version, Lifetime: time.Hour, Kind: bundle.KindMessage, Flags: bundle.FlagArchive}, payload, 0))
-	if err := r.keep(r.t.Context(), []identity.DeviceID{r.device.ID}, b, nil); err != nil {
+	if err := r.keep(r.t.Context(), chat.ArchiveCopy{Message: b, Devices: []identity.DeviceID{r.device.ID}}); err != nil {
 		r.t.Fatal(err)
 	}
 	return b

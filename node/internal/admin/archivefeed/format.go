@@ -9,20 +9,32 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/offline/compliance"
 )
 
 const (
-	maxListed = 500 // messages in a list, so that it is small enough to flood
-	idSize    = len(chat.CopyID{})
+	maxListed  = 500 // messages in a list, so that it is small enough to flood
+	maxExpired = 8   // runs of given-up messages in a list
+	idSize     = len(chat.CopyID{})
 )
 
 var errMalformed = errors.New("archivefeed: malformed note, or not for this key")
 
 // A note is the plaintext of a bundle between a node and an archive. One field is set.
 type note struct {
-	List    *list    `cbor:"1,keyasint,omitempty"`
-	Copies  [][]byte `cbor:"2,keyasint,omitempty"` // encoded bundles
-	Request *request `cbor:"3,keyasint,omitempty"`
+	List    *list        `cbor:"1,keyasint,omitempty"`
+	Copies  [][]byte     `cbor:"2,keyasint,omitempty"` // encoded bundles
+	Request *request     `cbor:"3,keyasint,omitempty"`
+	Keyed   *keyedCopies `cbor:"4,keyasint,omitempty"`
+	Sealed  []byte       `cbor:"5,keyasint,omitempty"` // a note with Keyed, encrypted to the archive's prekey
+}
+
+// keyedCopies are copies that the archive can open without their epochs' secrets. Descriptions
+// and keys are encrypted to a long-lived key of the archive.
+type keyedCopies struct {
+	Descriptions [][]byte `cbor:"1,keyasint,omitempty"` // of the epochs of these and the following copies
+	Copies       [][]byte `cbor:"2,keyasint,omitempty"`
+	Keys         [][]byte `cbor:"3,keyasint,omitempty"` // an envelope.SpareKey for each copy
 }
 
 // A list names consecutive messages of a node, and states that the node sent no others in its period.
@@ -32,6 +44,8 @@ type list struct {
 	IDs    []byte `cbor:"3,keyasint,omitempty"` // chat.CopyIDs, joined
 	Until  uint32 `cbor:"4,keyasint"`           // end of the period by the node's clock, in s since 1970
 	Span   uint32 `cbor:"5,keyasint,omitempty"` // length of the period in s
+
+	Expired []compliance.Run `cbor:"6,keyasint,omitempty"` // earlier messages whose copies the node has given up
 }
 
 func (l *list) ids() (ids []chat.CopyID) {
@@ -41,16 +55,28 @@ func (l *list) ids() (ids []chat.CopyID) {
 	return ids
 }
 
+// run returns the list's messages and period, if it was made at a time in s since 1970.
+func (l *list) run(made int64) compliance.Run {
+	return compliance.Run{
+		Series: l.Series, First: uint64(l.First), End: uint64(l.First) + uint64(len(l.IDs)/idSize),
+		From: made - int64(l.Span), Until: min(made, int64(l.Until)),
+	}
+}
+
 // A request asks for the copies of some messages of a list.
 type request struct {
-	List    bundle.ID `cbor:"1,keyasint"`
-	Missing bitmap    `cbor:"2,keyasint"`
+	List     bundle.ID `cbor:"1,keyasint"`
+	Missing  bitmap    `cbor:"2,keyasint"`
+	Unopened bitmap    `cbor:"3,keyasint,omitempty"` // those of Missing that have arrived and need a spare key
 }
 
 // A bitmap has a bit for each message of a list, lowest first.
 type bitmap []byte
 
 func bitmapOf(indexes []int) bitmap {
+	if len(indexes) == 0 {
+		return nil
+	}
 	b := make(bitmap, slices.Max(indexes)/8+1)
 	for _, i := range indexes {
 		b[i/8] |= 1 << (i % 8)
@@ -65,7 +91,10 @@ func parseNote(plain []byte) (note, error) {
 	if identity.UnmarshalOpen(plain, &n) != nil {
 		return note{}, errMalformed
 	}
-	if l := n.List; l != nil && (len(l.IDs)%idSize != 0 || len(l.IDs) > maxListed*idSize) {
+	if l := n.List; l != nil && (len(l.IDs)%idSize != 0 || len(l.IDs) > maxListed*idSize || len(l.Expired) > maxExpired) {
+		return note{}, errMalformed
+	}
+	if k := n.Keyed; k != nil && len(k.Keys) != len(k.Copies) {
 		return note{}, errMalformed
 	}
 	return n, nil

@@ -25,6 +25,9 @@ type ledger struct {
 
 	mu      sync.Mutex
 	streams map[identity.DeviceID]*stream // nil until they are loaded
+
+	described map[string]bool // the descriptions that were written since swept
+	swept     time.Duration
 }
 
 // A stream is what this node owes one device of an archive user.
@@ -89,7 +92,7 @@ func (l *ledger) load() error {
 				return err
 			}
 			if ok {
-				s.unlisted = append(s.unlisted, entry{number, b.ID(), len(r.Bundle), r.At})
+				s.unlisted = append(s.unlisted, entry{number, b.ID(), len(r.Bundle) + len(r.Key), r.At})
 			}
 		}
 	}
@@ -143,6 +146,7 @@ func (l *ledger) start(ctx context.Context, d chat.Device) error {
 	r.History = l.history()
 	r.From = l.d.Agent.Elapsed()
 	r.Stopped = false
+	r.UserKey, _ = l.d.People.ArchiveKey(d.User)
 	if err := l.write(ctx, s, r); err != nil {
 		return err
 	}
@@ -175,41 +179,9 @@ func (l *ledger) stage(ctx context.Context, s *stream, r streamRecord, with ...c
 	return nil
 }
 
-// keep numbers and stores a message for each of the devices that takes lists.
-func (l *ledger) keep(ctx context.Context, archives []identity.DeviceID, b bundle.Bundle, file *chat.KeptFile) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.load(); err != nil {
-		return err
-	}
-	r := entryRecord{Bundle: b.Append(nil), At: l.d.Agent.Elapsed()}
-	if file != nil {
-		descriptor, err := file.Blob.MarshalBinary()
-		if err != nil {
-			return err
-		}
-		r.File, r.FileBundle = descriptor, file.Bundle
-	}
-	for _, id := range archives {
-		if !l.running(l.streams[id]) {
-			if d, ok := l.archiving()[id]; ok {
-				if err := l.start(ctx, d); err != nil {
-					return err
-				}
-			}
-		}
-		if s := l.streams[id]; l.running(s) {
-			if err := l.add(ctx, s, b.ID(), r); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 func (l *ledger) add(ctx context.Context, s *stream, id bundle.ID, r entryRecord) error {
 	if slices.ContainsFunc(s.unlisted, func(e entry) bool { return e.id == id }) {
-		return nil // the agent had refused it, and chat tries again
+		return nil // chat offers a message when it stores it, and at each attempt to submit it
 	}
 	next := s.record
 	number := next.Next
@@ -221,7 +193,7 @@ func (l *ledger) add(ctx context.Context, s *stream, id bundle.ID, r entryRecord
 	if err := l.stage(ctx, s, next, ops...); err != nil {
 		return err
 	}
-	s.unlisted = append(s.unlisted, entry{number, id, len(r.Bundle), r.At})
+	s.unlisted = append(s.unlisted, entry{number, id, len(r.Bundle) + len(r.Key), r.At})
 	return nil
 }
 
@@ -235,7 +207,7 @@ func (l *ledger) drops(s *stream, number uint32) (ops []chat.Op) {
 }
 
 // follow starts the streams of the devices that archive, and stops the others. A device that is
-// merely absent from the roster keeps its stream, since no message is encrypted without it.
+// merely absent keeps its stream, which goes on numbering the messages.
 func (l *ledger) follow(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -244,16 +216,23 @@ func (l *ledger) follow(ctx context.Context) error {
 	}
 	archiving := l.archiving()
 	for id, d := range archiving {
-		if !l.running(l.streams[id]) {
-			if err := l.start(ctx, d); err != nil {
-				return err
-			}
+		var err error
+		if s := l.streams[id]; !l.running(s) {
+			err = l.start(ctx, d)
+		} else if key, ok := l.d.People.ArchiveKey(d.User); ok && key != s.record.UserKey { // an earlier release began it
+			r := s.record
+			r.UserKey = key
+			err = l.write(ctx, s, r)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	for id, s := range l.streams {
 		_, archives := archiving[id]
 		named := slices.ContainsFunc(l.d.Named.Readers(), func(r chat.ArchiveReader) bool { return r.User == s.user })
-		if archives || s.record.Stopped || named && len(l.d.People.Devices(s.user)) == 0 {
+		absent := named && !hasPrekeys(l.d.People.Devices(s.user))
+		if archives || s.record.Stopped || absent {
 			continue
 		}
 		r := s.record
@@ -295,7 +274,7 @@ func (l *ledger) closePage(ctx context.Context, s *stream, limit int, life time.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, next := l.d.Agent.Elapsed(), s.record
-	li := list{Series: next.Series, First: next.Next}
+	li := list{Series: next.Series, First: next.Next, Expired: next.Expired}
 	if len(s.unlisted) > 0 {
 		li.First = s.unlisted[0].number
 	}

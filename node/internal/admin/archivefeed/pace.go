@@ -40,11 +40,16 @@ type outstanding struct {
 	nextList  time.Duration // when a list is due if there is no burst left
 	roundTrip time.Duration // of the last answer
 	silent    bool          // a list is overdue, and no answer has come since
+
+	expiredUnlisted bool   // no list names all messages that were given up
+	restoredAt      uint32 // of the archive's device; see prekey.RestoredAt
 }
 
 // listDue reports whether to close a page now.
 func (o *outstanding) listDue(now time.Duration, b backlog, p pace) bool {
 	switch {
+	case o.expiredUnlisted && !o.silent && b.running && now-b.from >= p.gather:
+		return true
 	case b.count == 0 && !o.listed:
 		return b.running && len(o.pages) == 0 && now-b.from >= p.gather
 	case b.count == 0 && o.silent:

@@ -22,14 +22,8 @@ func (rc *receiver) prove(ctx context.Context, a *account, p *peer, l *list, age
 		return nil // a captured node can list whatever it likes
 	}
 	now := rc.d.Now()
-	made := now.Add(-age).Unix()
-	run := compliance.Run{
-		Series: l.Series, First: uint64(l.First), End: uint64(l.First) + uint64(len(l.IDs)/idSize),
-		From: made - int64(l.Span), Until: min(made, int64(l.Until)),
-	}
 	next := p.peerRecord
-	next.Runs = compliance.JoinRuns(append(slices.Clone(next.Runs), run))
-	next.Runs = next.Runs[max(0, len(next.Runs)-maxRuns):]
+	next.Runs = joinNewest(maxRuns, next.Runs, l.run(now.Add(-age).Unix()))
 	if err := rc.d.Store.Commit(ctx, put(peerKey(a.user, p.node), next)); err != nil {
 		return err
 	}
@@ -77,6 +71,7 @@ func (a *account) describe(proofs map[identity.NodeID]*compliance.NodeProof, now
 			proofs[id] = &compliance.NodeProof{Removed: true}
 		}
 		proofs[id].Runs, proofs[id].Heard = p.written, len(p.Runs) > 0
+		proofs[id].Expired = p.Expired
 	}
 	for _, w := range a.waiting {
 		proof := proofs[w.peer.node]

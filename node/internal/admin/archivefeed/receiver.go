@@ -39,7 +39,7 @@ type account struct {
 	peers map[identity.NodeID]*peer
 	byTag map[identity.Tag]*peer
 
-	inbox   chat.ArchiveInbox // nil while the user is locked; the rest is then empty
+	inbox   Inbox // nil while the user is locked; the rest is then empty
 	waiting map[bundle.ID]*waitingNote
 	skipped bool // notes did not fit into waiting
 	arrival uint64
@@ -64,9 +64,10 @@ type waitingNote struct {
 	since   time.Duration
 	due     time.Duration
 
-	list      bool
-	requested bool
-	absent    int // messages of the list, at the last look
+	list     bool
+	absent   int           // messages of the list, at the last look
+	asked    lastRequest   // for the list
+	unopened []chat.CopyID // of the copies, at the last look
 }
 
 func newReceiver(d *Deps, m *mailbox) *receiver { return &receiver{d: d, mailbox: m} }
@@ -226,7 +227,7 @@ func (a *account) take(now time.Duration, arrived []mesh.Arrived) {
 	}
 }
 
-// answerDue looks at the notes that are due, and then at the lists of the nodes whose copies were opened.
+// answerDue looks at the notes that are due, and then at the lists of the nodes whose copies were opened or are new.
 func (rc *receiver) answerDue(ctx context.Context, now time.Duration, a *account) (failure error) {
 	opened := map[*peer]bool{}
 	for _, due := range []func(*waitingNote) bool{
@@ -241,7 +242,9 @@ func (rc *receiver) answerDue(ctx context.Context, now time.Duration, a *account
 			w.due = now + min(max(settle, (now-w.since)/2), maxPause)
 			if done && err == nil {
 				delete(a.waiting, w.id)
-				opened[w.peer] = opened[w.peer] || !w.list
+			}
+			if news := done || w.since == now; news && !w.list {
+				opened[w.peer] = true
 			}
 		}
 	}
@@ -259,7 +262,11 @@ func (rc *receiver) answer(ctx context.Context, now time.Duration, a *account, w
 		w.list = true
 		done, err = rc.checkList(ctx, now, a, w, b, n.List)
 	case n.Copies != nil:
-		done, err = openCopies(ctx, a.inbox, b, n.Copies)
+		done, err = w.openCopies(ctx, a.inbox, b, keyedCopies{Copies: n.Copies})
+	case n.Keyed != nil:
+		done, err = w.openCopies(ctx, a.inbox, b, *n.Keyed)
+	case n.Sealed != nil:
+		done, err = w.openSealed(ctx, a.inbox, b, n.Sealed)
 	default:
 		return true, nil // of a later release, which will find it again
 	}
@@ -267,55 +274,4 @@ func (rc *receiver) answer(ctx context.Context, now time.Duration, a *account, w
 		return false, err
 	}
 	return true, rc.d.Agent.Purge(ctx, from.receipt(b))
-}
-
-// openCopies reports whether the archive has dealt with all copies of a note.
-func openCopies(ctx context.Context, inbox chat.ArchiveInbox, carrier bundle.Bundle, copies [][]byte) (bool, error) {
-	var messages []bundle.Bundle
-	var ids []chat.CopyID
-	for _, encoded := range copies {
-		b, err := bundle.Parse(encoded)
-		if err != nil {
-			continue // its list stays incomplete
-		}
-		b.Hop = b.Hop.Older(carrier.Hop.AgeDuration())
-		id := b.ID()
-		messages = append(messages, b)
-		ids = append(ids, chat.CopyID(id[:]))
-	}
-	if err := inbox.Open(ctx, carrier.ID(), messages); err != nil {
-		return false, err
-	}
-	states, err := inbox.States(ids)
-	return !slices.Contains(states, chat.CopyAbsent), err
-}
-
-// checkList requests the absent messages of a list, once, and reports whether there are none.
-func (rc *receiver) checkList(ctx context.Context, now time.Duration, a *account, w *waitingNote, b bundle.Bundle, l *list) (bool, error) {
-	states, err := a.inbox.States(l.ids())
-	if err != nil {
-		return false, err
-	}
-	var absent []int
-	for i, state := range states {
-		if state == chat.CopyAbsent || state == chat.CopyAwaitsFile {
-			absent = append(absent, i)
-		}
-	}
-	w.absent = len(absent)
-	switch {
-	case len(absent) == 0 && slices.Contains(states, chat.CopyUnreadable):
-		return true, nil // no copy would help, and the period stays unproven
-	case len(absent) == 0:
-		return true, rc.prove(ctx, a, w.peer, l, b.Hop.AgeDuration())
-	case w.requested || now-w.since < settle:
-		return false, nil
-	}
-	ask, err := w.peer.keys.toNode.seal(note{Request: &request{w.id, bitmapOf(absent)}}, rc.d.MaxLife)
-	if err != nil {
-		return false, err
-	}
-	err = rc.mailbox.submit(ctx, ask, []identity.NodeID{w.peer.node})
-	w.requested = err == nil
-	return false, err
 }

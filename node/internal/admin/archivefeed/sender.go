@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
@@ -26,51 +28,88 @@ type page struct {
 	id bundle.ID // of the list
 
 	submitted bool                 // the agent was given the list in this run
-	requested bitmap               // messages that the archive asks for, and that are not sent yet
+	requested request              // what the archive asks for, and is not sent yet
 	requests  []bundle.PurgeRecord // the receipts of the requests, to be released when they are
 	confirmed bool
 	nextPush  time.Duration // when to look again for messages to send unasked
 }
 
-// A sender lists this node's messages, and sends their copies. Only Run's goroutine uses it.
+// A sender lists this node's messages, and sends their copies.
 type sender struct {
 	d       *Deps
 	mailbox *mailbox
 	ledger  *ledger
-	routes  map[identity.DeviceID]route
+
+	mu     sync.Mutex // held for a tick or a flush
+	routes map[identity.DeviceID]route
 }
 
-// A route describes a valid device of an archive user that takes lists.
+// A route describes a device of an archive user that takes lists. It is zero for an absent device.
 type route struct {
 	near        []identity.NodeID // its node, if that is known
 	here        bool
 	packetRadio bool
+	prekeys     []identity.PrekeyBundle
 }
 
 func newSender(d *Deps, m *mailbox) *sender {
-	return &sender{d: d, mailbox: m, ledger: &ledger{d: d}}
+	return &sender{d: d, mailbox: m, ledger: &ledger{d: d}, routes: map[identity.DeviceID]route{}}
 }
 
 func (sn *sender) tick(ctx context.Context, now time.Duration, changed bool, arrived []mesh.Arrived, confirmed []bundle.ID) error {
+	sn.mu.Lock()
+	defer sn.mu.Unlock()
 	if changed {
 		if err := sn.ledger.follow(ctx); err != nil {
 			return err
 		}
 		sn.routes = map[identity.DeviceID]route{}
 	}
-	var failures error
+	failures := sn.ledger.sweepDescriptions(ctx, now)
 	for _, s := range sn.ledger.all() {
-		failures = cmp.Or(failures, sn.serve(ctx, now, s, arrived, confirmed))
+		failures = cmp.Or(failures, sn.serve(ctx, now, s, changed, arrived, confirmed))
 	}
 	return failures
 }
 
-func (sn *sender) serve(ctx context.Context, now time.Duration, s *stream, arrived []mesh.Arrived, confirmed []bundle.ID) error {
+// flush lists all messages now, and sends every copy that the archive may lack.
+func (sn *sender) flush(ctx context.Context, now time.Duration) error {
+	sn.mu.Lock()
+	defer sn.mu.Unlock()
+	for _, s := range sn.ledger.all() {
+		r, reachable := sn.route(s)
+		if !reachable || r.here || !s.loaded {
+			continue
+		}
+		p := sn.pace(r)
+		running := sn.ledger.backlog(s).running
+		for due := running && s.expiredUnlisted; due || sn.ledger.backlog(s).count > 0; due = false {
+			if err := sn.closePage(ctx, now, s, p); err != nil {
+				return err
+			}
+		}
+		for _, pg := range s.pages {
+			err := sn.send(ctx, now, s, pg, r, p)
+			if err == nil && !pg.Answered && !pg.confirmed {
+				err = sn.sendCopies(ctx, now, s, pg, r, unsent)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (sn *sender) serve(ctx context.Context, now time.Duration, s *stream, changed bool, arrived []mesh.Arrived, confirmed []bundle.ID) error {
 	if err := sn.load(s); err != nil {
 		return err
 	}
 	failure := sn.takeRequests(ctx, now, s, arrived)
 	failure = cmp.Or(failure, sn.closeFinished(ctx, now, s, confirmed))
+	if changed {
+		failure = cmp.Or(failure, sn.handOver(ctx, now, s))
+	}
 	r, reachable := sn.route(s)
 	p := sn.pace(r)
 	for failure == nil && s.listDue(now, sn.ledger.backlog(s), p) && (reachable || sn.ledger.backlog(s).count > 0) {
@@ -110,6 +149,7 @@ func (sn *sender) load(s *stream) error {
 		sn.track(s, pg)
 	}
 	s.loaded = true
+	s.expiredUnlisted = len(sn.ledger.recordOf(s).Expired) > 0
 	sn.mailbox.watch([]identity.Tag{s.keys.toNode.tag}, nil)
 	return nil
 }
@@ -125,11 +165,20 @@ func (sn *sender) route(s *stream) (route, bool) {
 		return r, true
 	}
 	devices := sn.d.People.Devices(s.user)
+	if !hasPrekeys(devices) {
+		record := sn.ledger.recordOf(s)
+		return route{}, record.Key != record.UserKey && sn.ledger.trusted(record)
+	}
 	i := slices.IndexFunc(devices, func(d chat.Device) bool { return d.ID == s.device })
 	if i < 0 || !sn.d.People.Understands(s.user, uint64(content.KindArchiveFeed)) {
 		return route{}, false
 	}
-	r := route{packetRadio: devices[i].PacketRadio}
+	r := route{packetRadio: devices[i].PacketRadio, prekeys: devices[i].Prekeys}
+	for _, p := range r.prekeys {
+		if at := prekey.RestoredAt(p.Number); at > s.restoredAt {
+			s.restoredAt, s.nextList = at, 0 // it may have lost keys, so the next list is not put off
+		}
+	}
 	hosted, _ := sn.d.Hosted() // after an error it is treated as remote, which costs only traffic
 	if nodes := sn.d.People.NodesOf(s.user); len(nodes) == len(devices) {
 		r.near = nodes
@@ -161,7 +210,7 @@ func (sn *sender) closePage(ctx context.Context, now time.Duration, s *stream, p
 		return err
 	}
 	sn.track(s, pg)
-	s.listed = true
+	s.listed, s.expiredUnlisted = true, false
 	if pg.Count > 0 {
 		s.nextList = min(max(s.nextList, now)+p.every, now+listBurst*p.every)
 	}
@@ -187,7 +236,7 @@ func (sn *sender) takeRequests(ctx context.Context, now time.Duration, s *stream
 		pg := s.pages[i]
 		s.answered(now, pg)
 		s.nextList = 0 // messages do not reach the archive by themselves, so the next list is not put off
-		pg.Answered, pg.requested = true, n.Request.Missing
+		pg.Answered, pg.requested = true, *n.Request
 		pg.requests = append(pg.requests, s.keys.toNode.receipt(b))
 	}
 	return failure
@@ -208,14 +257,13 @@ func (sn *sender) closeFinished(ctx context.Context, now time.Duration, s *strea
 		case now-pg.At < life-time.Minute && len(s.pages) <= maxPages && s.bytes <= maxPageBytes:
 			i++
 			continue
-		case pg.Count > 0:
-			sn.d.Log.Warn("the archive has not confirmed some messages, and their copies are given up", "messages", pg.Count)
+		}
+		if err := sn.noteOutcome(ctx, s, pg); err != nil {
+			return err
 		}
 		if err := sn.deletePage(ctx, s, pg); err != nil {
 			return err
 		}
-		s.pages = slices.Delete(s.pages, i, i+1)
-		s.bytes -= pg.Bytes
 	}
 	return nil
 }
@@ -244,6 +292,8 @@ func (sn *sender) deletePage(ctx context.Context, s *stream, pg *page) error {
 		return err
 	}
 	sn.mailbox.await(pg.id, false)
+	s.pages = slices.DeleteFunc(s.pages, func(other *page) bool { return other == pg })
+	s.bytes -= pg.Bytes
 	return nil
 }
 
@@ -253,7 +303,7 @@ func (sn *sender) purgeRequests(ctx context.Context, pg *page) error {
 			return err
 		}
 	}
-	pg.requests, pg.requested = nil, nil
+	pg.requests, pg.requested = nil, request{}
 	return nil
 }
 
@@ -270,14 +320,14 @@ func (sn *sender) send(ctx context.Context, now time.Duration, s *stream, pg *pa
 	}
 	switch {
 	case len(pg.requests) > 0:
-		if err := sn.sendCopies(ctx, now, s, pg, r, p); err != nil {
+		if err := sn.sendCopies(ctx, now, s, pg, r, requested); err != nil {
 			return err
 		}
 		if err := sn.purgeRequests(ctx, pg); err != nil {
 			return err
 		}
 	case s.silent && !pg.Answered && now >= pg.nextPush:
-		if err := sn.sendCopies(ctx, now, s, pg, r, p); err != nil {
+		if err := sn.sendCopies(ctx, now, s, pg, r, purged); err != nil {
 			return err
 		}
 		pg.nextPush = now + max(p.gather, (now-pg.At)/2) // a message that still travels may be purged later

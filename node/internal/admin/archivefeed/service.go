@@ -46,17 +46,26 @@ type Nodes interface {
 	Node(identity.NodeID) (roster.Node, bool)
 }
 
-// People is what the service needs of a chat.Roster.
+// People is what the service needs of the directory.
 type People interface {
+	chat.ArchiveKeys
+	KeyRevoked(identity.PublicKey) bool
 	Devices(identity.UserID) []chat.Device
 	Understands(user identity.UserID, kind uint64) bool
 	NodesOf(identity.UserID) []identity.NodeID
 	Changed() <-chan struct{}
 }
 
+// An Inbox is the receiving side of an archive user's session.
+type Inbox interface {
+	chat.ArchiveInbox
+	chat.SpareInbox
+}
+
 // Deps are what a Service needs of its node.
 type Deps struct {
 	Key      identity.PrivateKey // of the node
+	Network  identity.NetworkID
 	Agent    Agent
 	Store    chat.Store
 	Restored time.Time // when the data directory was put back from a copy; zero for never
@@ -67,7 +76,7 @@ type Deps struct {
 	Log      *slog.Logger
 
 	Hosted      func() ([]identity.UserID, error)
-	Inbox       func(identity.UserID) chat.ArchiveInbox // nil while the user is locked
+	Inbox       func(identity.UserID) Inbox // nil while the user is locked
 	NameOf      func(identity.NodeID) string
 	Now         func() time.Time
 	Wake        func() // somebody may now want a link
@@ -84,7 +93,7 @@ type Service struct {
 	receiver *receiver
 }
 
-var _ chat.ArchiveKeeper = (*Service)(nil)
+var _ chat.SpareKeeper = (*Service)(nil)
 
 // New returns a Service.
 func New(d Deps) *Service {
@@ -94,7 +103,24 @@ func New(d Deps) *Service {
 
 // KeepForArchive implements chat.ArchiveKeeper.
 func (s *Service) KeepForArchive(ctx context.Context, archives []identity.DeviceID, message bundle.Bundle, file *chat.KeptFile) error {
-	return s.sender.ledger.keep(ctx, archives, message, file)
+	return s.KeepWithKey(ctx, chat.ArchiveCopy{Message: message, File: file, Devices: archives})
+}
+
+// KeepWithKey implements chat.SpareKeeper.
+func (s *Service) KeepWithKey(ctx context.Context, c chat.ArchiveCopy) error {
+	return s.sender.ledger.keep(ctx, c)
+}
+
+// Flush gives the agent every list and copy that this node owes. Call it before
+// a sync with a USB drive, which does not stay for an answer.
+func (s *Service) Flush(ctx context.Context) {
+	now := s.d.Agent.Elapsed()
+	if now == 0 || !hasRecords(s.d.Store) {
+		return // the agent has ended, or nobody archives
+	}
+	if err := errors.Join(s.sender.tick(ctx, now, true, nil, nil), s.sender.flush(ctx, now)); err != nil {
+		s.d.Log.Warn("some copies for the archive do not go with the USB drive", "err", err)
+	}
 }
 
 // Run serves until ctx ends. No failure here stops the node.

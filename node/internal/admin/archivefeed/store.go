@@ -18,10 +18,11 @@ import (
 const (
 	bucket = "archive-feed"
 
-	prefixStream = "s" // + archive's device: streamRecord
-	prefixEntry  = "e" // + archive's device, number (4 B): entryRecord
-	prefixPage   = "p" // + archive's device, id of the list: pageRecord
-	prefixPeer   = "n" // + archive user, node: peerRecord
+	prefixStream      = "s" // + archive's device: streamRecord
+	prefixEntry       = "e" // + archive's device, number (4 B): entryRecord
+	prefixPage        = "p" // + archive's device, id of the list: pageRecord
+	prefixPeer        = "n" // + archive user, node: peerRecord
+	prefixDescription = "d" // + ID of the key that opens it, epoch: descriptionRecord
 )
 
 // A streamRecord numbers the messages of this node for one device of an archive user.
@@ -34,6 +35,11 @@ type streamRecord struct {
 	Listed  uint32             `cbor:"6,keyasint,omitempty"` // first number that is on no list
 	Next    uint32             `cbor:"7,keyasint,omitempty"` // of the next message
 	Stopped bool               `cbor:"8,keyasint,omitempty"` // the device does not archive now, so messages are not numbered
+
+	// UserKey has certified the device. It equals Key in a stream that only collects messages
+	// until a device of an absent archive user is known.
+	UserKey identity.PublicKey `cbor:"9,keyasint,omitzero"`
+	Expired []compliance.Run   `cbor:"10,keyasint,omitempty"` // given up, and the archive has not confirmed that it knows
 }
 
 // An entryRecord is a message that the archive has not confirmed.
@@ -42,6 +48,17 @@ type entryRecord struct {
 	At         time.Duration `cbor:"2,keyasint"`
 	File       []byte        `cbor:"3,keyasint,omitempty"` // the payload of its blob bundle
 	FileBundle bundle.ID     `cbor:"4,keyasint,omitzero"`
+
+	Key         []byte `cbor:"5,keyasint,omitempty"` // its spare key, encrypted to the archive
+	Description []byte `cbor:"6,keyasint,omitempty"` // names its descriptionRecord
+	Absent      bool   `cbor:"7,keyasint,omitempty"` // the archive was absent, so it may lack the epoch's secret
+	AnyDevice   bool   `cbor:"8,keyasint,omitempty"` // Key is encrypted to the user's key, not the device's
+}
+
+// A descriptionRecord is the description of an epoch, encrypted to the archive.
+type descriptionRecord struct {
+	Sealed []byte        `cbor:"1,keyasint"`
+	At     time.Duration `cbor:"2,keyasint"` // within a day of the epoch's last message
 }
 
 // A pageRecord is a list that the archive has not confirmed, and what was sent for it.
@@ -56,6 +73,8 @@ type pageRecord struct {
 	// Files has, by the index of the message, the last blob bundle that announced its file to the archive.
 	Files    map[int]fileCopy `cbor:"7,keyasint,omitempty"`
 	Answered bool             `cbor:"8,keyasint,omitempty"` // the archive has requested copies
+	// KeyCarriers is Carriers for the copies with spare keys.
+	KeyCarriers []bundle.ID `cbor:"9,keyasint,omitempty"`
 }
 
 // A fileCopy is a blob bundle for the archive, with what it takes to purge it.
@@ -70,6 +89,8 @@ type peerRecord struct {
 	Tag  identity.Tag     `cbor:"1,keyasint"` // watched also while the user is locked
 	Runs []compliance.Run `cbor:"2,keyasint,omitempty"`
 	Gone time.Duration    `cbor:"3,keyasint,omitempty"` // since when the node sends no lists, for want of a certificate or a policy
+
+	Expired []compliance.Run `cbor:"4,keyasint,omitempty"` // messages whose copies the node has given up
 }
 
 func streamKey(d identity.DeviceID) string { return prefixStream + string(d[:]) }
@@ -130,7 +151,7 @@ func each[R any](s chat.Store, prefix string, do func(rest []byte, r R)) error {
 
 // hasRecords reports whether something is left from a time when an archive user was named.
 func hasRecords(s chat.Store) bool {
-	for _, prefix := range []string{prefixStream, prefixPeer} {
+	for _, prefix := range []string{prefixStream, prefixPeer, prefixDescription} {
 		for range s.List(bucket, prefix) {
 			return true
 		}

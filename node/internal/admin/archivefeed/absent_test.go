@@ -1,0 +1,128 @@
+package archivefeed
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"testing"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/prekey"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/internal/base/nodekey"
+)
+
+// An absenceRig is a whole sender, whose agent only records what it is given.
+type absenceRig struct {
+	*ledgerRig
+	service   *Service
+	user      identity.PrivateKey
+	spare     envelope.SpareKey
+	refuses   bool
+	submitted []bundle.Bundle
+}
+
+const members = "who is in the conversation"
+
+func (r *absenceRig) RefusesWithoutArchive() bool               { return r.refuses }
+func (r *absenceRig) NodesOf(identity.UserID) []identity.NodeID { return nil }
+func (r *absenceRig) Watch(_, _ []identity.Tag)                 {}
+func (r *absenceRig) Explain(bundle.ID) mesh.Explanation        { return mesh.Explanation{} }
+
+func (r *absenceRig) Submit(_ context.Context, b bundle.Bundle, _ mesh.SubmitOptions) error {
+	r.submitted = append(r.submitted, b)
+	return nil
+}
+
+// owingOneMessage returns a node that has sent a message after the archive's certificate expired.
+func owingOneMessage(t *testing.T, knewDevice bool) *absenceRig {
+	r := &absenceRig{ledgerRig: newLedgerRig(t), user: must(identity.NewPrivateKey())}
+	r.userKey, r.now = r.user.Public(), time.Second
+	r.device.Prekeys = []identity.PrekeyBundle{{Number: 1, NotAfter: r.d.Now().Add(day), Public: must(prekey.Public([32]byte{1}))}}
+	d := *r.d
+	d.Agent, d.People, d.MaxLife = r, r, day
+	d.Wake, d.PacketRadio = func() {}, func() bool { return false }
+	d.Channel = func() chat.Channel { return chat.Channel{} }
+	d.Hosted = func() ([]identity.UserID, error) { return nil, nil }
+	r.service = New(d)
+	r.ledger = r.service.sender.ledger
+	if knewDevice {
+		r.followRoster()
+	}
+	r.expired = true
+	rand.Read(r.spare[:])
+	err := r.service.KeepWithKey(t.Context(), chat.ArchiveCopy{
+		Message: must(bundle.New(bundle.Header{Version: bundle.Version, Lifetime: time.Hour, Kind: bundle.KindMessage}, []byte("ciphertext"), 0)),
+		Absent:  []identity.UserID{r.device.User}, Key: &r.spare, Describe: func() ([]byte, error) { return []byte(members), nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestOnlyTheArchiveOpensAKeptKey(t *testing.T) {
+	r := owingOneMessage(t, true)
+	for p := range r.d.Store.List(bucket, "") {
+		if bytes.Contains(p.Value, r.spare[len(r.spare)-32:]) || bytes.Contains(p.Value, []byte(members)) {
+			t.Errorf("record %q has the key or the description in the clear, want neither", p.Key)
+		}
+	}
+	kept, _, _, _ := r.entry(r.streams[r.device.ID], 0)
+	if _, err := nodekey.Decrypt(r.d.Key, identity.LabelSpareKey.Prefix(), kept.Key); err == nil {
+		t.Error("the node's key opens the spare key, want an error")
+	}
+	if got, err := nodekey.Decrypt(r.user, identity.LabelSpareKey.Prefix(), kept.Key); !bytes.Equal(got, r.spare[:]) {
+		t.Errorf("the archive user decrypts %d other bytes with error %v, want the spare key", len(got), err)
+	}
+}
+
+func TestHowAnOwedCopyTravels(t *testing.T) {
+	type notes struct{ lists, longLived, underPrekey, forOthers int }
+	returns := func(r *absenceRig) { r.expired = false }
+	moves := func(r *absenceRig) {
+		r.expired, r.device.Key = false, must(identity.NewPrivateKey()).Public()
+		r.device.ID = r.device.Key.DeviceID()
+	}
+	for _, c := range []struct {
+		name       string
+		knewDevice bool
+		event      func(*absenceRig)
+		want       notes
+	}{
+		{"still absent", true, func(*absenceRig) {}, notes{lists: 1, longLived: 1}},
+		{"still absent, policy refuses", true, func(r *absenceRig) { r.refuses = true }, notes{lists: 1}},
+		{"back", true, returns, notes{lists: 1, underPrekey: 1}},
+		{"back on another device", true, moves, notes{lists: 1, underPrekey: 1}},
+		{"never met", false, func(*absenceRig) {}, notes{}},
+		{"met for the first time", false, returns, notes{lists: 1, underPrekey: 1}},
+		{"device revoked", true, func(r *absenceRig) { r.revoked = r.device.Key }, notes{}},
+		{"user revoked", true, func(r *absenceRig) { r.revoked = r.userKey }, notes{}},
+		{"new user key", true, func(r *absenceRig) { moves(r); r.userKey = must(identity.NewPrivateKey()).Public() }, notes{}},
+	} {
+		r := owingOneMessage(t, c.knewDevice)
+		c.event(r)
+		r.service.Flush(t.Context())
+		r.service.Flush(t.Context()) // a second drive adds nothing
+		var got notes
+		for _, b := range r.submitted {
+			switch n, err := pairOf(r.d.Key, r.device.Key, r.d.Key.Public(), r.device.Key).toArchive.open(b); {
+			case err != nil:
+				got.forOthers++
+			case n.List != nil:
+				got.lists++
+			case n.Keyed != nil:
+				got.longLived++
+			case n.Sealed != nil:
+				got.underPrekey++
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: sent %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
