@@ -56,6 +56,7 @@ func Health(of []chat.ArchiveHealth) (out []wire.HealthArchive) {
 		}
 		out = append(out, wire.HealthArchive{
 			Reader: h.Reader.Name, Keys: h.Keys, Here: h.Here, Waiting: h.Waiting, Oldest: h.Oldest, Records: h.Head.N, Head: head, Folder: h.Folder, Seen: h.Seen,
+			Absent: h.Absence.Absent, Refuses: h.Absence.Refuses, Stops: h.Absence.Stops,
 		})
 	}
 	return out

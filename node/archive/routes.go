@@ -42,7 +42,9 @@ func NoticeRoutes() (t httpd.Table) {
 	t.Handle("GET /v1/archive", httpd.Users, notice).Describe(httpd.Doc{
 		Summary: "Get the state of archiving", Response: wire.Archive{},
 		Text: "`readers` lists the archive users, each with `user`, `since` and `has_keys`. `since` is the full minute at which " +
-			"archiving begins, so it is in the future right after a push. `self` is true for the archive user. `refused` " +
+			"archiving begins, so it is in the future right after a push. `self` is true for the archive user. " +
+			"`absent` is true while this node has no current keys of that user, and `refuses` if the policy then allows only " +
+			"emergencies. From five days before that, `stops` says when it begins. `refused` " +
 			"lists the incoming messages that were not accepted, by `code`, with `count`, `from`, `text` and `hint`.",
 	})
 	return t
@@ -61,7 +63,10 @@ func notice(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	out := wire.Archive{Readers: []wire.ArchiveReader{}, Refused: []wire.Refused{}}
 	for _, a := range readers {
-		out.Readers = append(out.Readers, wire.ArchiveReader{User: talk.Person(a.By), Since: wire.At(a.Since), HasKeys: a.Keys, Self: a.Self, Network: a.Partner})
+		out.Readers = append(out.Readers, wire.ArchiveReader{
+			User: talk.Person(a.By), Since: wire.At(a.Since), HasKeys: a.Keys, Self: a.Self, Network: a.Partner,
+			Absent: a.Absence.Absent, Refuses: a.Absence.Refuses, Stops: wire.At(a.Absence.Stops),
+		})
 	}
 	for _, f := range refused {
 		v := wire.Refused{Code: f.Code, Count: f.Count, From: []wire.Person{}, Text: refusedTexts[f.Code][0], Hint: refusedTexts[f.Code][1], Proofs: f.Proofs}

@@ -32,12 +32,23 @@ type Archive struct {
 	Folder  string           // the archiver's output directory; empty if no archiver was seen
 	Head    *compliance.Head // the archive's last record; nil if unknown
 	Seen    time.Time        // when an archiver was last seen
+
+	Absent  bool      // this node has no current keys of the archive user
+	Refuses bool      // Absent, and the policy lets only emergencies go
+	Stops   time.Time // when Refuses begins; zero unless that is within days
 }
 
 // checkArchive checks the archive of each archive user that the policies name.
 func checkArchive(_ context.Context, e Env) (out []Finding) {
 	for _, a := range e.Running.Archives {
-		if !a.Keys {
+		switch {
+		case a.Refuses:
+			out = append(out, found("archive-refuses", "reader", a.Reader))
+		case a.Absent:
+			out = append(out, found("archive-absent", "reader", a.Reader))
+		case !a.Stops.IsZero():
+			out = append(out, found("archive-stops", "reader", a.Reader, "when", a.Stops.UTC().Format("2006-01-02 15:04 UTC")))
+		case !a.Keys:
 			out = append(out, found("archive-keys", "reader", a.Reader))
 		}
 		if late := a.Waiting > 0 && e.Now().Sub(a.Oldest) > archiveBehind && e.Now().Sub(a.Seen) > archiveBehind; a.Here && late {

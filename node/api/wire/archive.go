@@ -20,6 +20,10 @@ type ArchiveReader struct {
 	HasKeys bool   `json:"has_keys"`
 	Self    bool   `json:"self,omitempty"`
 	Network string `json:"network,omitempty"` // set for a user of a federated network, who gets only messages exchanged with that network
+
+	Absent  bool `json:"absent,omitempty"`  // this node has no current keys of that user, and owes the copies
+	Refuses bool `json:"refuses,omitempty"` // absent, and the policy lets only emergencies go
+	Stops   Time `json:"stops,omitzero"`    // when refusal begins without new keys; set five days ahead
 }
 
 // Refused counts the incoming messages that were refused or held back for one reason. Text

@@ -48,6 +48,11 @@ type HealthArchive struct {
 	Head    string    `json:"head,omitempty"` // SHA-256 of the last record, in hex
 	Folder  string    `json:"folder,omitempty"`
 	Seen    time.Time `json:"seen,omitzero"` // when an archiver was last seen
+
+	// As in ArchiveReader.
+	Absent  bool      `json:"absent,omitempty"`
+	Refuses bool      `json:"refuses,omitempty"`
+	Stops   time.Time `json:"stops,omitzero"`
 }
 
 // HealthCarry is the result of a sync with a USB drive.

@@ -37,6 +37,8 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"node_expired", "this node's certificate has expired, so other nodes may refuse it", expiredHint},
 	{"node_revoked", "this node is revoked, so other nodes and the core refuse it", "erase it (outrider destroy), and ask an admin for a new join link"},
 	{"page_shared", "this device opened the web app with the CA that all nodes of the network share, so any of them can impersonate it", "open /install/ in the web app and install this node's own certificate"},
+	{"archive_stops", "this node's keys of the archive expire within five days, and the policy then allows only emergencies", "bring this node into contact with the archive, if only by USB drive; or an admin runs outrider policy set default --archive-absent send"},
+	{"archive_refuses", "this node has no current keys of the archive, so the policy allows only emergencies", "bring this node into contact with the archive, if only by USB drive; or an admin runs outrider policy set default --archive-absent send"},
 	{"policy_lost", "this node's policies were damaged on its disk: files and positions are refused until they come again", "meet another node; a policy that came by link or file is applied again with outrider policy apply"},
 	{"radio_discloses", "a radio of this node discloses information because of its own settings; messages stay encrypted", "outrider radio list names the settings, and outrider radio audit NAME --fix corrects most"},
 	{"radio_position", "a radio of this node is set to tell its position to anybody", "run outrider radio audit NAME --fix, or switch the device off"},

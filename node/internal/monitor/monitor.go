@@ -138,6 +138,7 @@ func (n *Member) warnings() (codes []string) {
 	}
 	codes = append(codes, n.ofNetwork.get(n.Admin.NetworkWarnings)...)
 	codes = append(codes, n.Chat.CopyWarnings()...)
+	codes = append(codes, n.Chat.ArchiveWarnings()...)
 	codes = append(codes, n.lockWarnings()...)
 	codes = append(codes, n.Admin.Warnings()...)
 	codes = append(codes, n.Rules.Warnings(n.Clock.Now())...)

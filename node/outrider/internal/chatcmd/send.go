@@ -247,7 +247,7 @@ func ShowSent(a *cli.App, m wire.Message) {
 	case "underway": // the usual case, whose hint is "nothing to do"
 		a.Printf("  stored on this node; it is delivered automatically\n")
 		return
-	case "unknown_id", "no_keys", "no_archive_keys", "archive_revoked", "recipient_frozen", "no_contact": // their hints refer to the reason
+	case "unknown_id", "no_keys", "no_archive_keys", "archive_revoked", "archive_absent", "reader_needs_archive", "recipient_frozen", "no_contact": // their hints refer to the reason
 		a.Printf("  %s\n", cli.Clean(m.Reason))
 	}
 	if m.Hint != "" {
@@ -317,5 +317,8 @@ func archiveNotice(ctx context.Context, a *cli.App, c *cli.Client) {
 			_, _ = fmt.Fprintf(a.Err, "messages with users of %s are ", cli.Clean(r.Network))
 		}
 		_, _ = fmt.Fprintf(a.Err, "archived by %s\n", cli.Clean(r.User.Name))
+		if !r.Stops.IsZero() {
+			_, _ = fmt.Fprintf(a.Err, "without contact with the archive, only emergencies are sent from %s\n", r.Stops.UTC().Format("2006-01-02 15:04 UTC"))
+		}
 	}
 }

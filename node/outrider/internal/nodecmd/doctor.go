@@ -197,7 +197,8 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 		}
 	}
 	for _, h := range h.Archives {
-		r.Archives = append(r.Archives, doctor.Archive{Reader: h.Reader, Keys: h.Keys, Here: h.Here, Waiting: h.Waiting, Oldest: h.Oldest, Folder: h.Folder, Seen: h.Seen, Head: headOf(h)})
+		r.Archives = append(r.Archives, doctor.Archive{Reader: h.Reader, Keys: h.Keys, Here: h.Here, Waiting: h.Waiting, Oldest: h.Oldest, Folder: h.Folder, Seen: h.Seen, Head: headOf(h),
+			Absent: h.Absent, Refuses: h.Refuses, Stops: h.Stops})
 	}
 	return r
 }

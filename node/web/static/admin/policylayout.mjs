@@ -24,7 +24,7 @@ export const DEFAULT_GROUP = 'default';
 /** Stands for all groups in an address. It is no valid name of a group. */
 export const ALL_GROUPS = '_all';
 
-const NETWORK_WIDE = ['hardened', 'release-key', 'sso-provider', 'login-text', 'login-logo'];
+const NETWORK_WIDE = ['hardened', 'archive-absent', 'release-key', 'sso-provider', 'login-text', 'login-logo'];
 const NAMED_PEOPLE = ['bots', 'may-erase', 'may-operate'];
 
 /** Reports whether the form of a group has an option. @type {(group: string, option: string) => boolean} */

@@ -353,6 +353,10 @@ export default {
   'hint.no_agreement': 'It is sent automatically if the admins make one in its lifetime.',
   'reason.no_archive_keys': 'This network is archived, and the keys of its archive have not arrived at this node.',
   'hint.no_archive_keys': 'The message is sent automatically when a contact brings them.',
+  'reason.archive_absent': 'This node has no current keys of the archive, so the policy allows only emergencies.',
+  'hint.archive_absent': 'Bring this node into contact with the archive, if only by USB drive, or ask an admin.',
+  'reason.reader_needs_archive': 'A recipient runs an earlier release, which shows nothing while the archive is absent.',
+  'hint.reader_needs_archive': 'Update that node, or bring both nodes into contact with the archive.',
   'reason.archive_revoked': 'This network’s archive user is revoked.',
   'hint.archive_revoked': 'Reach an admin by other means. The message is sent once they name another, or none.',
   'reason.catching_up': 'This node was restored from a backup, and asks the members whether anybody has been removed since.',
@@ -411,6 +415,7 @@ export default {
 
   'archive.by': 'Archived by {name}: what is said here is copied to it and kept there beyond its expiry.',
   'archive.by_partner': 'What is said with people of {network} is archived there by {name}.',
+  'archive.stops': 'This node’s keys of the archive expire within five days. Then only emergencies are sent.',
   'archive.by_no_keys': 'Archived by {name}. Its keys have not arrived at this node: messages wait until they have.',
   'archive.self': 'You are this network’s archive user. An archive only receives.',
   'archive.unarchived': 'A message from this person was not encrypted for the archive. It is rejected until it is sent again with the archive included.',

@@ -68,6 +68,7 @@ export function composer(to, person, onsent) {
 function paintArchive(/** @type {Composer} */ c) {
   const { readers = [], refused = [] } = model.state.archive ?? {};
   const notices = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.network ? 'archive.by_partner' : r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64), network: r.network })));
+  if (readers.some((/** @type {{stops?: string}} */ r) => r.stops)) notices.push(t('archive.stops'));
   let release = null;
   for (const r of refused) {
     for (const p of r.from ?? []) {

@@ -594,6 +594,7 @@ export default {
   'admin.looks.language': 'Language',
   'admin.switch.typing': 'Showing who is typing',
   'admin.switch.last-seen': 'Showing when people were last seen',
+  'admin.switch.archive-absent': 'Without the archive: send, refuse or auto',
   'admin.switch.compact': 'Compact messages: on, off or auto',
   'admin.switch.meshtastic-bridge': 'Public Meshtastic rooms (CHANNEL@NODE)',
   'admin.switch.tak-gateway': 'Gateway users for a TAK server (not end-to-end)',
