@@ -48,6 +48,7 @@ var proofs = map[string]struct {
 	"typing":         {list: both("chat", users+"TestM13SignsOfTypingAreForTheConversationAlone")},
 	"last-seen":      {list: append(both("chat", users+"TestM19LastSeen"), proof{"own", "page command", onPage})},
 	"read-receipts":  {list: both("chat", users+"TestM14ReadReceiptsFollowThePolicy")},
+	"archive-absent": {list: []proof{{"own", "api", "field-tests/week TestPolicyRefusesWithoutTheArchive"}}, oneEnd: "a recipient cannot tell when the keys expired at the sender, and keeps a copy for the archive instead"},
 	"compact":        {list: both("chat", users+"TestWhoGetsTheCompactForm")},
 	"atak":           {list: both("atak", "node/tak TestTheSwitchHoldsOnBothEnds")},
 	"tag":            {list: both("page", onPage)},
