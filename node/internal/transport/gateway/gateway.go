@@ -2,7 +2,8 @@
 // themselves, the other nodes subscribe to their tags, and gateways that hear each other divide
 // the tags. It runs on every node, and sends nothing until there is a gateway or a bridge. PROTOCOL.md has
 // the formats and the reasons; package uplink moves the bundles. Its notes also carry the
-// announcements of the bridges between radio nets, for package topology.
+// announcements of the bridges between radio nets, for package topology. [Drives] uses them to hand
+// network secrets over by USB drive.
 //
 // A unit is all the nodes that a gateway reaches through the mesh, and a tag is the address of a
 // bundle's recipients. Start with [New] and [Service.Run]. [Service.Plan] returns the current

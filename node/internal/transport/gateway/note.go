@@ -72,7 +72,7 @@ type offer struct {
 	Secret identity.Tag `cbor:"1,keyasint"` // markOf that secret
 }
 
-// A request answers an offer.
+// A request answers an offer, or waits on a USB drive.
 type request struct {
 	Hello []byte `cbor:"1,keyasint"` // the signer's certificate chain
 	Held  []byte `cbor:"2,keyasint"`
@@ -93,6 +93,9 @@ func markOf(s identity.NetworkSecret) identity.Tag   { return derivedTag(s, 2, n
 func nodeTag(s identity.NetworkSecret, id identity.NodeID) identity.Tag {
 	return derivedTag(s, 3, id[:])
 }
+
+// driveAddress is that of the notes in a USB drive's hand-over file. No bundle has its tag.
+func driveAddress(s identity.NetworkSecret) address { return address{derivedTag(s, 4, nil), s} }
 
 // An address is a tag, and the secret that encrypts the notes under it.
 type address struct {

@@ -114,6 +114,19 @@ func grantInfo(giver, taker identity.NodeID) []byte {
 	return slices.Concat(identity.DomainGateway.Prefix(), giver[:], taker[:])
 }
 
+// sealGrant encrypts the result of Trust.Give to the key of a request.
+func sealGrant(publicKey []byte, giver, taker identity.NodeID, given []byte) ([]byte, error) {
+	public, err := hpke.MLKEM768X25519().NewPublicKey(publicKey)
+	if err != nil {
+		return nil, err
+	}
+	return hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(giver, taker), given)
+}
+
+func openGrant(key hpke.PrivateKey, giver, taker identity.NodeID, grant []byte) ([]byte, error) {
+	return hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(giver, taker), grant)
+}
+
 // grant answers a request.
 func (h *handover) grant(r *record, now time.Time) ([]outgoing, error) {
 	given, err := h.trust.Give(r.signer, r.Request.Held)
@@ -131,11 +144,7 @@ func (h *handover) grant(r *record, now time.Time) ([]outgoing, error) {
 	if !h.grants[r.signer].AllowN(now, 1) {
 		return nil, nil
 	}
-	public, err := hpke.MLKEM768X25519().NewPublicKey(r.Request.Key)
-	if err != nil {
-		return nil, err
-	}
-	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(h.self, r.signer), given)
+	sealed, err := sealGrant(r.Request.Key, h.self, r.signer, given)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +156,7 @@ func (h *handover) take(r *record) error {
 	if h.key == nil {
 		return nil
 	}
-	given, err := hpke.Open(h.key, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(r.signer, h.self), r.Grant)
+	given, err := openGrant(h.key, r.signer, h.self, r.Grant)
 	if err != nil {
 		return err
 	}
