@@ -40,6 +40,7 @@ import (
 	"outrider/node/page"
 	"outrider/node/reach"
 	"outrider/node/rules"
+	"outrider/node/stick"
 	"outrider/node/tak"
 	"outrider/node/typing"
 	"outrider/node/uplink"
@@ -122,6 +123,7 @@ func (n *member) routes() httpd.Table {
 		rules.PetitionRoutes(n.policies()),
 		rules.Routes(n.policies()),
 		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now, n.log), n.admin, n.guard.Confirm),
+		stick.HandOverRoutes(n.unit.Drives(n.home.Place("drive-keys")).Exchange),
 		tak.Routes(n.bridge),
 		textbridge.Routes(n.texts),
 		timekeeper.Routes(n.time.Confirm),

@@ -54,6 +54,21 @@ func (w *world) syncDrive(l *nodeRun) (r stick.Result, err error) {
 	if err := m.SetRoot(terms.Root); err != nil {
 		return r, err
 	}
+	post := func(file []byte) (next []byte, err error) {
+		err = l.socket.request(ctx, apiCall{method: "POST", path: "/v1/carry/secrets", body: file}, &next)
+		return next, err
+	}
+	handOver := func() {
+		if err := stick.HandOver(m, post); err != nil {
+			w.trace("no hand-over of secrets: %v", err)
+		}
+	}
+	handOver()
+	defer handOver()
+	terms, err = l.socket.carryTerms(ctx)
+	if err != nil {
+		return r, err
+	}
 	conn, err := l.socket.dial(ctx)
 	if err != nil {
 		return r, err

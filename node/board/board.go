@@ -35,7 +35,8 @@ const (
 func isMachineLocal(name string) bool {
 	return name == lockName || name == placeName || name == markName || name == backupsName || name == "maps" || name == "setup" || name == "wifi" || name == "outrider.sock" || strings.HasPrefix(name, asideName) ||
 		strings.HasPrefix(name, spoolPattern) || strings.HasPrefix(name, stagePattern) || strings.HasSuffix(name, ".new") ||
-		name == layout.Unlock || name == layout.Encrypting || strings.TrimSuffix(name, keep.Ext) == layout.KeyCopy
+		name == layout.Unlock || name == layout.Encrypting || strings.TrimSuffix(name, keep.Ext) == layout.KeyCopy ||
+		strings.HasPrefix(name, "drive-keys") // they would decrypt network secrets that are made after the backup
 }
 
 // A restoreMark records that a data directory was restored from a backup or copy.

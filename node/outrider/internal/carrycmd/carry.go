@@ -24,7 +24,6 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/internal/base/space"
 	"outrider/node/outrider/internal/cli"
-	"outrider/node/outrider/internal/datadir"
 	"outrider/node/stick"
 	"outrider/offline/carry"
 )
@@ -128,10 +127,10 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, allowO
 	if err != nil {
 		return carryFailure(folder, err)
 	}
-	if terms, err = exchangeRoot(ctx, c, m, terms); err != nil {
+	if err := exchangeRoot(ctx, c, m, terms); err != nil {
 		return errors.Join(carryFailure(folder, err), m.Close())
 	}
-	result, err := carryContact(ctx, c, datadir.DiskBudget(a, m.Dir()), m, terms, carryProgress(a))
+	result, err := contactWithSecrets(ctx, a, c, m)
 	out := syncResult{
 		Medium: m.ID().String(), Took: result.Took, Gave: result.Gave, Held: result.Held, Bytes: result.Bytes, Complete: result.Complete,
 		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free, OwnDisk: ownDisk,
@@ -249,30 +248,29 @@ var errNoRoot error = &cli.Failure{Exit: cli.ExitConflict, Code: "no_root", Mess
 
 // exchangeRoot copies the network's root record, which holds its public root key, from the node
 // to the drive. A node that has joined but has met no peer lacks the record. In that case
-// exchangeRoot copies the record from the drive to the node, waits for the node to start with
-// it, and returns the updated network parameters.
-func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.CarryTerms) (api.CarryTerms, error) {
+// exchangeRoot copies the record from the drive to the node, and waits for the node to start with it.
+func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.CarryTerms) error {
 	if t.Root != nil {
-		return t, m.SetRoot(t.Root)
+		return m.SetRoot(t.Root)
 	}
 	root := m.Root()
 	if root == nil {
-		return t, errNoRoot
+		return errNoRoot
 	}
 	resp, err := c.Request(ctx, http.MethodPost, "/v1/carry/root", "application/octet-stream", bytes.NewReader(root), int64(len(root)))
 	if err != nil {
-		return t, err
+		return err
 	}
 	resp.Body.Close()
 	for tick := time.NewTicker(rootPollInterval); ; {
 		if t, err = carryTerms(ctx, c); err != nil || t.Root != nil {
 			tick.Stop()
-			return t, err
+			return err
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return t, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
