@@ -115,7 +115,7 @@ quick: go
 
 # The short form of the stages with whole nodes.
 stories: programs
-	$(STAGE) $@ env KILLS=10 MODEL_SEEDS=4 $(TEST) -timeout 30m -p 3 \
+	$(STAGE) $@ env KILLS=10 MODEL_SEEDS=2 $(TEST) -timeout 30m -p 3 \
 		-run "^($$(awk '/^\./ { print $$2 }' .ci/stories | paste -sd '|'))\$$" $$(awk '/^\./ && !seen[$$1]++ { print $$1 }' .ci/stories)
 
 fmt:

@@ -1,6 +1,7 @@
 package mutants
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -11,24 +12,23 @@ import (
 	"testing"
 )
 
-// A pastFault gives a condition another value, and names the violation by which a model test
+// A pastFault gives a condition another value, and names the violation by which the model test
 // must find that, in its script of that name and in a random one.
 type pastFault struct {
 	name, file, condition, value, violation string
 }
 
-// pastFaults bring back faults of release 2.
+// pastFaults bring back faults of earlier releases.
 var pastFaults = []pastFault{
-	{"new key", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "lost:"},
+	// Release 2.
+	{"new key", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "late:"},
 	{"archive", "node/chat/epochs/epochs.go", "st == standing.None", "st == standing.None || ep.arch.Archives()", "unarchived:"},
 	{"empty room", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
 	{"restore", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
 	{"cut off", "node/chat/rooms/admitting.go", "witnessed(rs, m)", "false", "diverged:"},
-	{"fast clock", "offline/roster/clock.go", "c.outvoted(wall)", "true", "(lost|locked out):"},
-}
+	{"fast clock", "offline/roster/clock.go", "c.outvoted(wall)", "true", "(late|locked out):"},
 
-// siteFaults bring back faults of release 3, in which something between two sites was believed.
-var siteFaults = []pastFault{
+	// Release 3, in which something between two sites was believed.
 	{"distant archive", "node/internal/admin/archivefeed/sender.go", "s.listDue(now, sn.ledger.backlog(s), p)", "false", "unarchived:"},
 	{"archive in the middle", "node/chat/delivery/files.go", "agent.Carries(root)", "false", "late:"},
 	{"core rolled back", "node/uplink/verify.go", "!st.Up", "true", "late:"},
@@ -55,12 +55,8 @@ func mutant(name string, faulty, sound bool) bool {
 }
 `
 
-func TestTheModelFindsPastFaults(t *testing.T) { findFaults(t, "TestModel", pastFaults) }
-
-func TestTheModelFindsSiteFaults(t *testing.T) { findFaults(t, "TestModelSites", siteFaults) }
-
-// findFaults builds the model tests with the faults, and requires the named test to find each.
-func findFaults(t *testing.T, test string, faults []pastFault) {
+// TestTheModelFindsPastFaults builds the model test with the faults, and requires it to find each.
+func TestTheModelFindsPastFaults(t *testing.T) {
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)
@@ -73,13 +69,14 @@ func findFaults(t *testing.T, test string, faults []pastFault) {
 		}
 		return file
 	}
-	for _, f := range faults {
-		source, err := os.ReadFile(filepath.Join(root, f.file))
+	for _, f := range pastFaults {
+		original := filepath.Join(root, f.file)
+		source, err := os.ReadFile(cmp.Or(replace[original], original)) // a file can have several faults
 		if n := strings.Count(string(source), f.condition); err != nil || n != 1 {
 			t.Fatalf("%s has %q %d times (%v): mend the table", f.file, f.condition, n, err)
 		}
 		dir := filepath.Dir(f.file)
-		replace[filepath.Join(root, f.file)] = write(f.file, strings.Replace(string(source), f.condition, fmt.Sprintf("mutant(%q, %s, %s)", f.name, f.value, f.condition), 1))
+		replace[original] = write(f.file, strings.Replace(string(source), f.condition, fmt.Sprintf("mutant(%q, %s, %s)", f.name, f.value, f.condition), 1))
 		replace[filepath.Join(root, dir, "mutant.go")] = write(dir+".go", fmt.Sprintf(faultSwitch, filepath.Base(dir)))
 	}
 	if os.Getenv("MUTANTS") != "all" {
@@ -95,10 +92,10 @@ func findFaults(t *testing.T, test string, faults []pastFault) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, f := range faults {
+	for _, f := range pastFaults {
 		want := regexp.MustCompile("VIOLATION: " + f.violation + ".*")
 		t.Run("script/"+f.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), model, "-test.run=^"+test+"$/^"+f.name+"$")
+			cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$/^"+f.name+"$")
 			cmd.Env = append(os.Environ(), "MUTANT="+f.name)
 			out, _ := cmd.CombinedOutput()
 			if t.Logf("%s", want.Find(out)); !want.Match(out) {
@@ -111,7 +108,7 @@ func findFaults(t *testing.T, test string, faults []pastFault) {
 		t.Run("seeds/"+f.name, func(t *testing.T) {
 			t.Parallel()
 			play := func(mutant string, first any, seeds int) (string, error) {
-				cmd := exec.CommandContext(t.Context(), model, "-test.run=^"+test+"$")
+				cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$")
 				cmd.Env = append(os.Environ(), "MUTANT="+mutant, fmt.Sprint("MODEL_FIRST=", first), fmt.Sprint("MODEL_SEEDS=", seeds))
 				out, err := cmd.CombinedOutput()
 				return string(out), err
@@ -119,7 +116,7 @@ func findFaults(t *testing.T, test string, faults []pastFault) {
 			const batch = 10
 			for first := 1; first <= 2000; first += batch {
 				out, _ := play(f.name, first, batch)
-				for _, failure := range strings.Split(out, "--- FAIL: "+test+"/seed=")[1:] {
+				for _, failure := range strings.Split(out, "--- FAIL: TestModel/seed=")[1:] {
 					if seed, _, _ := strings.Cut(failure, " "); want.MatchString(failure) {
 						t.Logf("seed %s: %s", seed, want.FindString(failure))
 						if out, err := play("", seed, 1); err != nil {

@@ -5,10 +5,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"outrider/node/api/wire"
 	"outrider/offline/compliance"
 )
+
+// This file has the invariants that must hold within a bound once a way works.
 
 // findings are violations. Each begins with the name of its invariant.
 type findings []string
@@ -17,45 +20,117 @@ func (f *findings) add(format string, args ...any) { *f = append(*f, fmt.Sprintf
 
 // remaining are the users who are still in the network.
 func (m *model) remaining() []*user {
-	return slices.DeleteFunc(slices.Clone(m.users[:writers]), func(u *user) bool { return u.lost || u.view.revoked })
+	return slices.DeleteFunc(slices.Clone(m.writers), func(u *user) bool { return u.lost || u.view.revoked })
 }
 
-// unsettled lists what must end once all nodes are in contact and all users logged in.
-func (m *model) unsettled() (f findings) {
-	for _, u := range m.users {
-		m.look(u)
+// unsettled lists what can happen over the ways that work now, and has not.
+func (m *model) unsettled() findings {
+	f := append(m.lateMail(), m.unconfirmed()...)
+	for _, l := range m.mail {
+		m.checkReason(&f, l)
+		m.checkRecall(&f, l)
+		if m.met { // only then is it known which removals are firm
+			m.checkSecrecy(&f, l)
+		}
 	}
+	m.checkBackhauls(&f)
+	if m.united() {
+		m.checkRoom(&f)
+		m.checkNetwork(&f)
+	}
+	return f
+}
+
+func (m *model) lateMail() (f findings) {
 	unsent := map[int]int{}
 	for _, u := range m.users {
 		maps.Copy(unsent, u.unsent)
 	}
 	for _, l := range m.mail {
-		m.checkDelivery(&f, l, unsent)
-		m.checkSecrecy(&f, l)
+		m.checkDelivery(&f, l, textLoad, unsent)
 	}
-	m.checkRoom(&f)
-	m.checkNetwork(&f)
-	m.checkArchive(&f)
 	return f
+}
+
+// lateFlash lists the FLASH messages that need nothing but a fast way. In a room, one can also wait
+// for other members: to answer a restored sender, or to give the room to a reader's new device.
+func (m *model) lateFlash() (f findings) {
+	unsteady := func(u *user) bool { return !m.steady(u) }
+	for _, l := range m.mail {
+		needsMembers := l.inRoom && (unsteady(l.by) || slices.ContainsFunc(l.to, unsteady))
+		if l.last.Precedence == "flash" && l.repeatable() && !needsMembers {
+			m.checkDelivery(&f, l, flashLoad, nil)
+		}
+	}
+	return f
+}
+
+// entitled tells whether a message is addressed to a person who has not lost the right to it.
+func (m *model) entitled(l *mail, u *user) bool {
+	if !l.inRoom {
+		return slices.Contains(l.to, u)
+	}
+	member := u.view.hasMember(u) || m.steady(u) && m.steady(m.created.by)
+	return slices.Contains(l.to, u) && member && !m.everRemoved(u) && u.revocation == nil
+}
+
+// unconfirmed lists the messages that a reader has, and whose sender is not told so.
+func (m *model) unconfirmed() (f findings) {
+	for _, l := range m.mail {
+		if !l.repeatable() || l.inRoom && m.everRemoved(l.by) {
+			continue
+		}
+		for _, u := range l.to {
+			owed := u.view.has(l) && u.revocation == nil && !u.lost && m.entitled(l, u) && m.due(l, u, textLoad)
+			if state := l.statusOf(u).State; owed && !isDelivered(state) && !m.reported(l, u) {
+				f.add("unconfirmed: %s has %s, but its sender sees %q", u.name, l.mark, state)
+			}
+		}
+	}
+	return f
+}
+
+// checkRecall: a recalled message vanishes for its readers.
+func (m *model) checkRecall(f *findings, l *mail) {
+	if l.recalled == nil || time.Now().After(l.expires) || !l.repeatable() || l.by.forgot(l.recalled.at) || l.inRoom && m.everRemoved(l.by) {
+		return
+	}
+	for _, u := range l.to {
+		if u.view.has(l) && u.revocation == nil && m.entitled(l, u) && m.inTouch(l.by, u, textLoad) {
+			f.add("returned: %s has %s, which is recalled", u.name, l.mark)
+		}
+	}
+}
+
+// checkLocated: everybody in touch with a person sees their position.
+func (m *model) checkLocated(u *user, _ string) error {
+	m.watch()
+	for _, o := range m.remaining() {
+		if o != u && m.inTouch(u, o, flashLoad) && !slices.Contains(o.view.located, u.uid()) {
+			m.fail("late: %s lacks the position of %s", o.name, u.name)
+		}
+	}
+	return nil
 }
 
 func (m *model) everRemoved(u *user) bool {
 	return slices.ContainsFunc(m.removals, func(r *removal) bool { return r.of == u })
 }
 
-// checkDelivery: every accepted message is shown to each recipient, or one of the two is told why not.
+// checkDelivery: every unexpired message is shown to each recipient, or one of the two is told why not.
 // A message that was lost with its sender's keys uses up one of those reported as unsent.
-func (m *model) checkDelivery(f *findings, l *mail, unsent map[int]int) {
+func (m *model) checkDelivery(f *findings, l *mail, what load, unsent map[int]int) {
 	newKey := l.by.nextKey(l.at)
 	left := unsent[newKey]
 	var have, lack []string
 	for _, u := range m.remaining() {
-		_, has := u.view.messages[l.mark]
 		switch {
-		case !slices.Contains(l.to, u) || l.inRoom && (m.everRemoved(u) || !u.view.hasMember(u) || u.revocation != nil):
-		case has:
+		case !m.entitled(l, u) || !m.due(l, u, what):
+		case u.revocation != nil && !m.met: // one end may not know yet
+		case u.view.has(l):
 			have = append(have, u.name)
-		case l.shown[u] > 0 && u.newKeySince(l.shown[u]-1): // history stays under the old password
+		case l.shown[u] > 0 && (l.burns || l.erased[u] > 0):
+		case l.shown[u] > 0 && l.shown[u] <= u.moved: // history stays on the old device
 		case m.destroyed(l, u):
 		case l.damaged[l.by] && m.explains(l.by, l, damage...) && m.explains(u, l, damage...):
 		case l.by.revocation != nil && slices.Contains(u.view.heldBack, l.by.uid()) && (l.waited || !l.inTime(u)):
@@ -65,10 +140,10 @@ func (m *model) checkDelivery(f *findings, l *mail, unsent map[int]int) {
 		case m.reported(l, u):
 			lack = append(lack, u.name)
 		default:
-			f.add("lost: %s lacks %s, which its sender last saw as %s (%s)", u.name, l.mark, l.last.State, l.last.ReasonCode)
+			f.add("late: %s lacks %s, which its sender last saw as %s (%s)", u.name, l.mark, l.last.State, l.last.ReasonCode)
 		}
 	}
-	if len(have) > 0 && len(lack) > 0 && l.by.revocation == nil {
+	if m.met && len(have) > 0 && len(lack) > 0 && l.by.revocation == nil {
 		f.add("diverged: %v have %s, %v do not (%s)", have, l.mark, lack, l.last.ReasonCode)
 	}
 }
@@ -115,10 +190,9 @@ func (m *model) steady(u *user) bool {
 }
 
 // checkSecrecy: nobody reads what was written after its sender's node knew of their revocation or removal.
-// Users to whom it was never addressed are checked at every look.
 func (m *model) checkSecrecy(f *findings, l *mail) {
 	knew := func(x *fact) bool { return x.reached[l.by] > 0 && x.reached[l.by] < l.at }
-	for u := range l.shown {
+	for u := range l.stored {
 		if r := u.revocation; r != nil && len(u.newKeys) == 0 && knew(r) && r.heldBy(l.by) {
 			f.add("disclosed: %s reads %s after their revocation", u.name, l.mark)
 		}
@@ -176,7 +250,7 @@ func (m *model) lasts(x *fact) bool { return x != nil && slices.ContainsFunc(m.u
 // checkNetwork: all nodes have the bans and revocations of both admins, and no others.
 func (m *model) checkNetwork(f *findings) {
 	var first map[string]bool
-	for _, u := range m.users[:writers] {
+	for _, u := range m.writers {
 		if u.lost {
 			continue
 		}
@@ -186,8 +260,8 @@ func (m *model) checkNetwork(f *findings) {
 		var p wire.Policy
 		m.must(u.operate("GET /v1/policy", nil, &p))
 		c := wire.Config{Location: true}
-		if len(p.Configs) > 0 {
-			c = p.Configs[0]
+		if i := slices.IndexFunc(p.Configs, func(c wire.Config) bool { return c.Group == "default" }); i >= 0 {
+			c = p.Configs[i]
 		}
 		banned := map[string]bool{"location": !c.Location, "atak": c.NoATAK, "previews": c.NoPreviews}
 		if first == nil {
@@ -201,12 +275,12 @@ func (m *model) checkNetwork(f *findings) {
 	}
 }
 
-// checkArchive: whatever somebody was shown has a record, or the archive names a gap that can be it.
-func (m *model) checkArchive(f *findings) {
-	if m.archived == nil {
-		return
-	}
+// unarchived: whatever somebody was shown has a record, or the archive names a gap that can be it.
+func (m *model) unarchived() (f findings) {
 	reader := m.users[archiver]
+	if m.archived == nil || reader.token == "" {
+		return nil
+	}
 	var book wire.Logbook
 	reader.get("/v1/archive/logbook?network=1", &book)
 	events, awaited := m.records(book.Network), m.awaitedFiles
@@ -215,13 +289,17 @@ func (m *model) checkArchive(f *findings) {
 			e := r.X().Event
 			return e != nil && e.Kind == compliance.EventGap && (r.X().From == l.by.uid() || e.Facts["unopened"] != "" && (l.by.revocation != nil || len(l.by.newKeys) > 0))
 		})
+		// A copy is owed for the network's longest lifetime, also after a burn or a recall.
+		owed := l.repeatable() && !l.damaged[l.by] && time.Since(l.written) < m.preset.MaxDelay()-time.Hour
 		switch {
-		case len(l.shown) == 0 || m.archived[l.mark]:
-		case named && (l.waited || !l.inTime(reader)):
+		case len(l.stored) == 0 || m.archived[l.mark]:
+		case !m.met && !(owed && m.inTouch(l.by, reader, l.load(textLoad))):
+		case named && !owed && (l.waited || l.over() || !l.inTime(reader)):
 		case l.last.File != nil && awaited > 0 && (l.by.forgot(l.at) || l.damaged[l.by]):
 			awaited--
 		default:
 			f.add("unarchived: %s was read and has no record; a gap is named: %v", l.mark, named)
 		}
 	}
+	return f
 }

@@ -235,7 +235,7 @@ func corruptStreams(dir string, r *rand.Rand) error {
 
 // A backhaul is one connection to the server.
 type backhaul struct {
-	gateway *user // nil for the mailbox service
+	gateway *host // nil for the mailbox service
 	link    *memcla.Link
 	muted   chan struct{} // closed once nothing passes from the server to the gateway
 }
@@ -243,7 +243,7 @@ type backhaul struct {
 // satellite is the path between a gateway and the core.
 var satellite = memcla.Options{RateBps: 2_000_000, Delay: 100 * time.Millisecond}
 
-func (c *core) dial(gateway *user, path memcla.Options) (net.Conn, error) {
+func (c *core) dial(gateway *host, path memcla.Options) (net.Conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.server == nil {
@@ -301,7 +301,7 @@ func fromFrames(to io.WriteCloser, from cla.Link) {
 }
 
 // interrupt ends a gateway's connections. With oneWay they stay, and lose all that the server sends.
-func (c *core) interrupt(gateway *user, oneWay bool) {
+func (c *core) interrupt(gateway *host, oneWay bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, b := range c.backhauls {

@@ -1,28 +1,30 @@
 package week
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
-	"outrider/node"
+	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/offline/compliance"
 )
 
 // contact is how long two nodes in reach may take to link and exchange what they hold.
 const contact = 20 * time.Second
 
-// A model records what users did and saw, through the API alone. Moments are step numbers, from 1.
+// A model records what people did and saw, through the API alone. Moments are step numbers, from 1.
 type model struct {
 	*world
-	now   int
-	users []*user
-	ntp   bool       // right clocks are disciplined
-	geo   *geography // nil in a script without ways
+	now      int
+	hosts    []*host
+	users    []*user // by letter
+	writers  []*user // all but the archive user
+	geo      *geography
+	preset   identity.Preset
+	hardened bool
+	met      bool      // the script is over, and all nodes are on one LAN
+	changed  time.Time // when the last step was taken that is not a check
 
 	room     string // as a draft names it
 	created  *fact
@@ -36,27 +38,47 @@ type model struct {
 	done         map[string]int  // operations that took effect
 }
 
-type user struct {
+// A host is a node, which several people can share.
+type host struct {
 	*board
-	token  string                  // empty while logged out
-	side   int                     // of a partition
-	view   view                    // at the last look
-	copies map[string]wire.Message // by mark, also of files that are incomplete
+	side       int  // its site, whose nodes share a LAN; negative after the step "leave"
+	homeSide   int  // the site that it has left
+	ntp        bool // its clock is disciplined while it is right
+	gateway    bool // it has credentials for the core
+	bridge     bool // it serves TAK clients
+	fills      bool // the script fills its disk
+	wrecked    bool // until a new node replaces it
+	wrongClock bool // at any time
+
+	started  int              // last
+	segments map[string]int64 // the sizes of its files of bundles at that start
+	backup   int
+	restored time.Time // last
+}
+
+// A user is a person with a phone, at their present node.
+type user struct {
+	*host
+	name    string
+	account identity.UserID
+	token   string                  // empty while logged out
+	away    bool                    // the phone is out of the node's range
+	view    view                    // at the last look
+	copies  map[string]wire.Message // by mark, also of files that are incomplete
 
 	loggedIn   int // first after the last restore
-	backup     int
 	restores   []rollback
-	restored   time.Time // last
 	newKeys    []int
+	moved      int         // to a new device, last
+	sheet      string      // the recovery phrase
 	unsent     map[int]int // messages reported lost, by the moment of the new keys
 	warned     int         // last, that messages may be missing
 	revocation *fact       // the first
 	added      int         // to the room, last
-	lost       bool        // with the node
-	wrongClock bool        // at any time
+	lost       bool        // with the node, until they have another device
 }
 
-// A rollback is a restore, which undoes on one node what happened between two moments.
+// A rollback is a restore or a lost journal, which undoes on one node what happened between two moments.
 type rollback struct{ backup, at int }
 
 // A view is what a user is shown.
@@ -67,6 +89,7 @@ type view struct {
 	unknownKey bool                    // mail is held back whose sender cannot be named
 	room       wire.Room
 	saved      []string
+	located    []string // whose position is shown
 }
 
 // A fact is something that was done on one node. Another node surely has it after a contact.
@@ -78,14 +101,22 @@ type fact struct {
 
 type mail struct {
 	*fact
-	mark, id string
-	inRoom   bool
-	waited   bool // for keys, so it was encrypted at an unknown later moment
-	to       []*user
-	barred   map[*user]string  // who must not read it, and why
-	informed map[*removal]bool // a member could tell its sender of these at once
-	last     wire.Message      // as its sender saw it
-	shown    map[*user]int     // when first
+	mark, id   string
+	inRoom     bool
+	waited     bool // for keys, so it was encrypted at an unknown later moment
+	to         []*user
+	informed   map[*removal]bool // a member could tell its sender of these at once
+	last       wire.Message      // as its sender saw it
+	stored     map[*user]int     // on their node, when first
+	shown      map[*user]int     // on their phone, when first
+	confirmed  map[*user]int     // when the sender first saw it as delivered to them
+	knownShown map[*user]int     // when the sender first saw that their phone has it
+	erased     map[*user]int     // when they saw it burned, deleted, recalled or expired
+	recalled   *fact
+	approved   int // when the sender agreed to send it to a new key
+	isFile     bool
+	burns      bool
+	expires    time.Time
 
 	written  time.Time
 	body     []byte              // of a file
@@ -97,29 +128,60 @@ type mail struct {
 // large tells whether the message has a file that travels in chunks.
 func (l *mail) large() bool { return len(l.body) >= photoBytes }
 
+// load is what a path must carry for the message, given what it must for a text.
+func (l *mail) load(text load) load {
+	if l.isFile {
+		return fileLoad
+	}
+	return text
+}
+
+// over tells whether nobody needs to get the message any more. Nodes round its expiry.
+func (l *mail) over() bool { return l.recalled != nil || time.Until(l.expires) < time.Minute }
+
+// statusOf is what the sender last saw of one recipient.
+func (l *mail) statusOf(u *user) wire.Reader {
+	for _, r := range l.last.Readers {
+		if r.ID == u.uid() {
+			return r
+		}
+	}
+	if len(l.last.Readers) > 0 {
+		return wire.Reader{}
+	}
+	return wire.Reader{State: l.last.State, Fetched: l.last.Fetched}
+}
+
 type removal struct {
 	*fact
 	of *user
 }
 
-func newModel(w *world) *model {
-	m := &model{world: w, created: new(fact), bans: map[string]*fact{}, done: map[string]int{}}
+func newModel(w *world, f founded) *model {
+	m := &model{world: w, preset: f.Preset, hardened: f.Hardened, created: new(fact), bans: map[string]*fact{}, done: map[string]int{}}
 	for _, b := range w.boards {
-		b.adjustOptions = func(o *node.Options, l *nodeRun) {
-			l.socket.api.Rooms = true
-			o.Around.Disk = nil // it has no faults here
-			o.Around.Synced = func() bool { return m.ntp && b.clockError.Load() == 0 }
+		m.hosts = append(m.hosts, &host{board: b})
+	}
+	for who, id := range f.Users {
+		u := &user{host: m.hosts[homeNode[who]], name: names[who], account: id, unsent: map[int]int{}, copies: map[string]wire.Message{}}
+		m.users = append(m.users, u)
+		if who != archiver {
+			m.writers = append(m.writers, u)
 		}
-		m.users = append(m.users, &user{board: b, unsent: map[int]int{}, copies: map[string]wire.Message{}})
 	}
 	return m
 }
 
-func (u *user) uid() string      { return u.owner.id.String() }
+// residents are the people who have their keys on a node.
+func (m *model) residents(h *host) []*user {
+	return slices.DeleteFunc(slices.Clone(m.users), func(u *user) bool { return u.host != h || u.lost })
+}
+
+func (u *user) uid() string      { return u.account.String() }
 func (u *user) fullName() string { return u.name + " " + surname }
 
-func (u *user) request(token, route string, body, out any) error {
-	l := u.running()
+func (h *host) request(token, route string, body, out any) error {
+	l := h.running()
 	if l == nil {
 		return errOff
 	}
@@ -130,7 +192,7 @@ func (u *user) request(token, route string, body, out any) error {
 }
 
 func (u *user) ask(route string, body, out any) error     { return u.request(u.token, route, body, out) }
-func (u *user) operate(route string, body, out any) error { return u.request("", route, body, out) }
+func (h *host) operate(route string, body, out any) error { return h.request("", route, body, out) }
 
 // get reads what a user can always read.
 func (u *user) get(path string, out any) {
@@ -215,157 +277,18 @@ func (m *model) inform(sender, member *user) {
 	}
 }
 
+// links returns the pairs of people who share a running node, or whose nodes are linked.
 func (m *model) links() map[[2]*user]bool {
 	out := map[[2]*user]bool{}
 	for _, u := range m.users {
+		linked := map[identity.NodeID]bool{u.id: u.running() != nil}
 		for _, e := range m.network.neighbours(u.id) {
-			if e.Connected(u.id) {
-				out[[2]*user{u, m.users[slices.IndexFunc(m.users, func(o *user) bool { return o.id == e.self })]}] = true
+			linked[e.self] = e.Connected(u.id)
+		}
+		for _, o := range m.users {
+			if o != u && linked[o.id] && !o.belowFloor() {
+				out[[2]*user{u, o}] = true
 			}
-		}
-	}
-	return out
-}
-
-// look reads all that a logged-in user is shown.
-func (m *model) look(u *user) {
-	if u.token == "" {
-		return
-	}
-	if u == m.users[archiver] {
-		m.readArchive(u)
-		return
-	}
-	var (
-		session wire.Session
-		notices wire.Archive
-		convs   wire.Conversations
-		drawer  wire.Drawer
-	)
-	if u.revocation != nil { // only a login tells
-		m.must(u.operate("POST /v1/session", wire.Login{User: u.uid(), Password: userPassword}, &session))
-		m.must(u.request(session.Token, "DELETE /v1/session", nil, nil))
-	}
-	u.get("/v1/archive", &notices)
-	u.get("/v1/conversations", &convs)
-	u.view = view{revoked: session.Revoked != wire.Time{}, messages: map[string]wire.Message{}}
-	for _, r := range notices.Refused {
-		switch {
-		case r.Code == "unsent" && len(u.newKeys) > 0:
-			u.unsent[slices.Max(u.newKeys)] = r.Count
-		case r.Code == "incomplete" && len(u.newKeys)+len(u.restores) > 0:
-			u.warned = m.now
-		case r.Code == "unknown_key":
-			u.view.unknownKey = true
-		case r.Code == "unsent" || r.Code == "incomplete":
-			m.fail("false alarm: %s is told %s", u.name, r.Code)
-		}
-		for _, p := range r.From {
-			u.view.heldBack = append(u.view.heldBack, p.ID)
-		}
-	}
-	for _, c := range convs.Conversations {
-		var page wire.MessagePage
-		u.get("/v1/conversations/"+c.ID+"/messages?limit=200", &page)
-		for _, v := range page.Messages {
-			m.see(u, v)
-		}
-	}
-	if m.lookAtRoom(u); u.view.hasMember(u) && m.done["save"] > 0 {
-		u.get("/v1/drawer?in="+m.room, &drawer)
-	}
-	for _, e := range drawer.Entries {
-		if e.File != nil && e.File.Complete {
-			u.view.saved = append(u.view.saved, e.Name)
-		}
-	}
-	slices.Sort(u.view.saved)
-}
-
-func (m *model) lookAtRoom(u *user) {
-	u.view.room = wire.Room{}
-	if m.room == "" {
-		return
-	}
-	if err := u.ask("GET /v1/rooms/"+m.room, nil, &u.view.room); err != nil && !wire.Is(err, "not_found") {
-		m.fail("api: %s cannot read the room: %v", u.name, err)
-	}
-}
-
-func (m *model) see(u *user, v wire.Message) {
-	mark := v.Words()
-	if v.File != nil {
-		mark = v.File.Name
-	}
-	i := slices.IndexFunc(m.mail, func(l *mail) bool { return l.mark == mark || l.by == u && l.id == v.ID })
-	if i < 0 {
-		return
-	}
-	l := m.mail[i]
-	if _, twice := u.view.messages[l.mark]; twice {
-		m.fail("duplicate: %s has %s twice", u.name, l.mark)
-	}
-	if why := l.barred[u]; why != "" {
-		m.fail("disclosed: %s reads %s, but %s", u.name, l.mark, why)
-	}
-	u.copies[l.mark] = v
-	switch {
-	case l.by == u:
-		l.last = v
-	case v.File != nil && !v.File.Complete:
-		return
-	case l.shown[u] == 0:
-		if v.File != nil && !m.open(u, l, v.ID) {
-			return
-		}
-		l.shown[u] = m.now
-	}
-	u.view.messages[l.mark] = v
-}
-
-// open reads a file that is shown as complete. Only damage to the user's own disk may prevent that.
-func (m *model) open(u *user, l *mail, id string) bool {
-	var body []byte
-	switch err := u.ask("GET /v1/files/"+id, nil, &body); {
-	case l.damaged[u] && wire.Is(err, damage...):
-		return false
-	case err != nil:
-		m.fail("api: %s cannot read the file %s: %v", u.name, l.mark, err)
-	case !bytes.Equal(body, l.body):
-		m.fail("corrupt: %s reads %.40q in %s", u.name, body, l.mark)
-	}
-	return true
-}
-
-// readArchive reads the records that the archiver would write. In a script with ways it also
-// takes them from the queue, because only then does the node state what is proven complete.
-func (m *model) readArchive(u *user) {
-	if m.archived == nil {
-		return
-	}
-	if m.geo == nil {
-		clear(m.archived)
-	}
-	var q wire.ArchiveQueue
-	u.get("/v1/archive/queue?limit=100", &q)
-	m.awaitedFiles = q.Files
-	done := wire.ArchiveDone{Head: wire.ArchiveEnd{N: q.Head.N + 1, Hash: strings.Repeat("01", 32)}}
-	for _, e := range q.Entries {
-		done.IDs = append(done.IDs, e.ID)
-		for _, r := range m.records(e.Records) {
-			m.archived[r.Said()] = true
-		}
-	}
-	if m.geo != nil && len(done.IDs) > 0 {
-		m.must(u.ask("POST /v1/archive/done", done, nil))
-	}
-}
-
-func (m *model) records(lines []json.RawMessage) []compliance.Record {
-	out := make([]compliance.Record, len(lines))
-	for i, line := range lines {
-		if err := json.Unmarshal(line, &out[i]); err != nil {
-			m.fail("api: %v", err)
 		}
 	}
 	return out

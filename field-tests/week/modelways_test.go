@@ -15,11 +15,11 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"testing"
 	"time"
 
 	"outrider/field-tests/exercise"
 	"outrider/field-tests/modems"
+	"outrider/mesh/cla/memcla"
 	"outrider/mesh/cla/pipe"
 	simair "outrider/mesh/sim/air"
 	"outrider/node"
@@ -56,14 +56,20 @@ var (
 	packetBps    = 9600
 )
 
-// nearlyFull is the free space, in bytes, at which a node takes messages but no files.
-const nearlyFull = 17 << 20
+// The free space, in bytes, at which a node takes messages but no files, and at which it takes neither.
+const (
+	nearlyFull = 17 << 20
+	underFloor = 8 << 20
+)
+
+func (h *host) full() bool       { return h.free.Load() >= 0 }
+func (h *host) belowFloor() bool { return h.free.Load() == underFloor }
 
 // A geography is the ways of a script, and the faults that they have now.
 type geography struct {
 	channel *exercise.Channel
 	packet  *modems.Air
-	modems  []*modems.Device // by user
+	modems  []*modems.Device // by node
 	core    *core            // nil if the script has none
 	rand    *rand.Rand
 
@@ -72,103 +78,128 @@ type geography struct {
 	corrupted bool // anything
 
 	mu     sync.Mutex // guards what nodes read while they run
-	access map[way]map[*user]access
-	deaf   map[*user]bool // to multicast on the channel
+	access map[way]map[*host]access
+	deaf   map[*host]bool // to multicast on the channel
 }
 
-// wayOperations are the steps that only a script with ways has. Their argument is a way, unless noted.
-var wayOperations = map[string]func(m *model, u *user, arg string) error{
-	"silent":   func(*model, *user, string) error { return nil }, // holds for the whole script: links end by their timeout
-	"cut":      func(m *model, u *user, w string) error { return m.impair(u, way(w), cut) },
-	"oneway":   func(m *model, u *user, w string) error { return m.impair(u, way(w), sendOnly) },
+// wayOperations are the faults of ways and disks. Their argument is a way, unless noted.
+var wayOperations = map[string]operation{
+	"cut":      func(m *model, u *user, w string) error { return m.impair(u.host, way(w), cut) },
+	"oneway":   func(m *model, u *user, w string) error { return m.impair(u.host, way(w), sendOnly) },
 	"deaf":     (*model).deafen, // with "all", nobody hears multicast
-	"fill":     (*model).fillUp, // "core", or "-" for the node's disk
+	"fill":     (*model).fillUp, // "core"; or the node's disk: "-" stops files, and "floor" messages too
 	"snapshot": (*model).snapshot,
 	"rollback": (*model).rollBack,
 	"wipe":     (*model).wipe,
 	"corrupt":  (*model).corrupt, // "core", "usb", or "-" for the files on the node's disk
 	"mend":     func(m *model, _ *user, _ string) error { m.mend(); return nil },
-	"carry":    func(m *model, u *user, _ string) error { return m.visit(u) },
-	"expect":   func(m *model, _ *user, _ string) error { m.expect(); return nil },
+	"carry":    onHost((*model).visit),
 }
 
 func init() {
 	maps.Copy(operations, wayOperations)
+	maps.Copy(operations, checkOperations)
 	for _, w := range ways {
 		operations[string(w)] = func(m *model, u *user, others string) error { return m.join(w, u, others) }
 	}
 }
 
-func (s step) needsGeography() bool {
-	return wayOperations[s.op] != nil || slices.Contains(ways, way(s.op))
-}
+// needsRelay tells whether a step needs the node E, which otherwise stays off.
+func (s step) needsRelay() bool { return slices.Contains(ways, way(s.op)) }
 
 // members are the nodes that a step puts on a way.
-func (m *model) members(u *user, others string) []*user {
-	out := []*user{u}
+func (m *model) members(u *user, others string) []*host {
+	out := []*host{u.host}
 	for letter := range strings.SplitSeq(strings.Trim(others, "-"), "") {
-		out = append(out, m.named(letter))
+		out = append(out, m.named(letter).host)
 	}
 	return out
 }
 
-// survey prepares the ways that a script uses, before any node starts.
-func (m *model) survey(t *testing.T, sc script, network, dir string) {
+// survey prepares the nodes and ways that a script uses, before any node starts.
+func (m *model) survey(r modelRig, sc script) {
 	g := &geography{
-		channel: exercise.NewChannel(len(m.users), 1), rand: rand.New(rand.NewPCG(1, 0)),
-		access: map[way]map[*user]access{}, deaf: map[*user]bool{},
+		channel: exercise.NewChannel(len(m.hosts), 1), rand: rand.New(rand.NewPCG(1, 0)),
+		access: map[way]map[*host]access{}, deaf: map[*host]bool{},
 	}
 	m.geo = g
 	for _, w := range ways {
-		g.access[w] = map[*user]access{}
+		g.access[w] = map[*host]access{}
 	}
 	g.channel.Block(func(_, to int, dst netip.Addr) bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return dst.IsMulticast() && g.deaf[m.users[to]]
+		return dst.IsMulticast() && g.deaf[m.hosts[to]]
 	})
-	g.packet = modems.NewAir(t, simair.Config{Seed: 1, Loss: .05, Level: func(from, to int) (int, bool) {
-		return 0, g.hears(byPacket, m.users[to], m.users[from])
+	g.packet = modems.NewAir(r.t, simair.Config{Seed: 1, Loss: .05, Level: func(from, to int) (int, bool) {
+		return 0, g.hears(byPacket, m.hosts[to], m.hosts[from])
 	}})
-	gateways, fills := map[*user]bool{}, map[*user]bool{}
 	for _, s := range sc {
-		fills[m.users[s.who]] = fills[m.users[s.who]] || s.op == "fill"
-		if s.op == "silent" {
-			m.network.linkTimeout = 2 * time.Minute
-		}
-		if way(s.op) != byCore {
-			continue
-		}
-		for _, u := range m.members(m.users[s.who], s.arg) {
-			gateways[u] = true
-		}
+		m.prepare(s)
 	}
-	if len(gateways) > 0 {
+	if sc.setting(string(byCore)) != "" {
 		var err error
-		if g.core, err = newCore(network, filepath.Join(dir, coreFolder), m.log.With("board", "core")); err != nil {
-			t.Fatal(err)
-		}
+		g.core, err = newCore(r.template, filepath.Join(r.dir, coreFolder), m.log.With("board", "core"))
+		r.must(err)
 	}
-	for i, u := range m.users {
+	for i, h := range m.hosts {
 		g.modems = append(g.modems, g.packet.KISS(packetBps))
-		plain := u.adjustOptions
-		u.adjustOptions = func(o *node.Options, l *nodeRun) {
-			plain(o, l)
-			g.equip(i, u, o)
-			if gateways[u] {
-				o.Config.Core = g.core.settings(u.name)
-			}
-			if fills[u] {
-				o.Around.Disk = l.disk.fs()
-			}
+		h.adjustOptions = func(o *node.Options, l *nodeRun) {
+			h.equip(o, l)
+			g.equip(i, h, o)
 		}
 	}
 }
 
-func (g *geography) equip(i int, u *user, o *node.Options) {
+// prepare notes the equipment that a step needs.
+func (m *model) prepare(s step) {
+	u := m.users[s.who]
+	switch s.op {
+	case "fill":
+		u.fills = true
+	case "tak":
+		u.bridge = true
+	case "silent":
+		m.network.linkTimeout = 2 * time.Minute
+	case "rate":
+		path := memcla.Options{Delay: 50 * time.Millisecond}
+		_, err := fmt.Sscan(s.arg, &path.RateBps)
+		m.must(err)
+		m.network.net = memcla.NewNetwork(1, path)
+	case "ntp":
+		for _, h := range m.hosts {
+			h.ntp = s.arg == "-" || slices.Contains(m.members(u, s.arg), h)
+		}
+	case string(byCore):
+		for _, h := range m.members(u, s.arg) {
+			h.gateway = true
+		}
+	}
+}
+
+func (h *host) equip(o *node.Options, l *nodeRun) {
+	l.socket.api.Rooms = true
+	o.Around.Synced = func() bool { return h.ntp && h.clockError.Load() == 0 }
+	if !h.fills {
+		o.Around.Disk = nil // the real one is faster
+	}
+	o.Config.ATAK.Enabled = h.bridge
+	l.tak = newMemSocket()
+	o.Around.ListenTAK = func(addr string) (net.Listener, error) {
+		if strings.HasSuffix(addr, ":8089") {
+			return l.tak, nil
+		}
+		return newMemSocket(), nil
+	}
+}
+
+func (g *geography) equip(i int, h *host, o *node.Options) {
 	o.Config.Mesh = config.Default().Mesh
+	if h.gateway {
+		o.Config.Core = g.core.settings(h.name)
+	}
 	o.Around.Interfaces = func() []node.Interface {
-		if g.accessOf(byChannel, u) == absent {
+		if g.accessOf(byChannel, h) == absent {
 			return nil
 		}
 		open := func() (node.Socket, error) { return g.channel.Open(i), nil }
@@ -176,10 +207,10 @@ func (g *geography) equip(i int, u *user, o *node.Options) {
 	}
 	o.Around.Radio = func(ctx context.Context, _ string) (io.ReadWriteCloser, error) { return g.modems[i].Open(ctx) }
 	o.Around.DialCore = func(context.Context, string) (net.Conn, error) {
-		if g.accessOf(byCore, u) != working { // a handshake needs both directions
+		if g.accessOf(byCore, h) != working { // a handshake needs both directions
 			return nil, syscall.ENETUNREACH
 		}
-		return g.core.dial(u, satellite)
+		return g.core.dial(h, satellite)
 	}
 	o.Around.StreamPair = func() (pipe.Conn, pipe.Conn, error) {
 		a, b := newDuplex()
@@ -187,29 +218,39 @@ func (g *geography) equip(i int, u *user, o *node.Options) {
 	}
 }
 
-func (g *geography) accessOf(w way, u *user) access {
+func (g *geography) accessOf(w way, h *host) access {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.access[w][u]
+	return g.access[w][h]
 }
 
-func (g *geography) hears(w way, receiver, sender *user) bool {
+func (g *geography) hears(w way, receiver, sender *host) bool {
 	return g.accessOf(w, receiver) == working && g.accessOf(w, sender) >= sendOnly
 }
 
 // joins tells whether a way works in both directions between two nodes.
-func (g *geography) joins(w way, a, b *user) bool { return g.hears(w, a, b) && g.hears(w, b, a) }
+func (g *geography) joins(w way, a, b *host) bool { return g.hears(w, a, b) && g.hears(w, b, a) }
 
-func (m *model) setAccess(w way, u *user, a access) {
+func (m *model) setAccess(w way, h *host, a access) {
 	g := m.geo
 	g.mu.Lock()
-	before := g.access[w][u]
-	g.access[w][u] = a
+	before := g.access[w][h]
+	g.access[w][h] = a
 	g.mu.Unlock()
 	if w == byCore && a != before {
-		g.core.interrupt(u, a == sendOnly)
+		g.core.interrupt(h, a == sendOnly)
 	}
-	g.channel.Tune(channelRadio, func(a, b int) bool { return g.hears(byChannel, m.users[a], m.users[b]) })
+	g.channel.Tune(channelRadio, func(a, b int) bool { return g.hears(byChannel, m.hosts[a], m.hosts[b]) })
+	m.connect()
+}
+
+// setAllAccess changes each way that a node is on.
+func (m *model) setAllAccess(h *host, a access) {
+	for _, w := range ways {
+		if m.geo.accessOf(w, h) != absent {
+			m.setAccess(w, h, a)
+		}
+	}
 	m.connect()
 }
 
@@ -223,19 +264,19 @@ func (m *model) join(w way, u *user, others string) error {
 	return nil
 }
 
-func (m *model) impair(u *user, w way, a access) error {
-	if m.geo.accessOf(w, u) != working {
+func (m *model) impair(h *host, w way, a access) error {
+	if m.geo.accessOf(w, h) != working {
 		return errImpossible
 	}
-	m.setAccess(w, u, a)
+	m.setAccess(w, h, a)
 	return nil
 }
 
 func (m *model) deafen(u *user, who string) error {
 	m.geo.mu.Lock()
 	defer m.geo.mu.Unlock()
-	for _, o := range m.users {
-		if o == u || who == "all" {
+	for _, o := range m.hosts {
+		if o == u.host || who == "all" {
 			m.geo.deaf[o] = true
 		}
 	}
@@ -245,6 +286,11 @@ func (m *model) deafen(u *user, who string) error {
 func (m *model) fillUp(u *user, what string) error {
 	g := m.geo
 	switch {
+	case way(what) != byCore && !u.fills: // the person has moved to another node
+		return errImpossible
+	case what == "floor":
+		m.watch()
+		u.free.Store(underFloor)
 	case way(what) != byCore:
 		u.free.Store(nearlyFull)
 	case g.core == nil:
@@ -262,13 +308,9 @@ func (m *model) fillUp(u *user, what string) error {
 // mend ends the faults that last. What a fault has destroyed stays lost.
 func (m *model) mend() {
 	g := m.geo
-	for _, u := range m.users {
-		u.free.Store(-1)
-		for _, w := range ways {
-			if g.accessOf(w, u) != absent {
-				m.setAccess(w, u, working)
-			}
-		}
+	for _, h := range m.hosts {
+		h.free.Store(-1)
+		m.setAllAccess(h, working)
 	}
 	g.mu.Lock()
 	clear(g.deaf)
@@ -280,15 +322,15 @@ func (m *model) mend() {
 }
 
 // visit is the courier's stop at a node. A node that only sends is always brought an empty drive.
-func (m *model) visit(u *user) error {
-	a := m.geo.accessOf(byUSB, u)
-	if a < sendOnly || u.running() == nil {
+func (m *model) visit(h *host) error {
+	a := m.geo.accessOf(byUSB, h)
+	if a < sendOnly || h.running() == nil {
 		return errImpossible
 	}
 	if a == sendOnly {
 		m.must(os.RemoveAll(m.driveDir))
 	}
-	_, err := m.syncDrive(u.running())
+	_, err := m.syncDrive(h.running())
 	if errors.Is(err, carry.ErrNotMedium) { // the command says to start afresh
 		m.must(os.RemoveAll(m.driveDir))
 	}
@@ -297,9 +339,9 @@ func (m *model) visit(u *user) error {
 
 // tour takes the drive to each of its nodes once.
 func (m *model) tour() {
-	for _, u := range m.users {
-		if err := m.visit(u); err != nil && !errors.Is(err, errImpossible) {
-			m.trace("the drive at %s: %v", u.name, err)
+	for _, h := range m.hosts {
+		if err := m.visit(h); err != nil && !errors.Is(err, errImpossible) {
+			m.trace("the drive at %s: %v", h.name, err)
 		}
 	}
 }
@@ -354,11 +396,11 @@ func (m *model) corrupt(u *user, where string) error {
 		return m.onDisk(byUSB, func(dir string) error { return m.flipBits(dir, "") })
 	}
 	for _, l := range m.mail {
-		if l.large() {
-			l.damaged[u] = true
+		for _, o := range m.residents(u.host) {
+			l.damaged[o] = l.large()
 		}
 	}
-	return m.restart(u, func() error { return m.flipBits(filepath.Join(u.dir(), "db"), ".leaves") })
+	return m.restart(u.host, func() error { return m.flipBits(filepath.Join(u.dir(), "db"), ".leaves") })
 }
 
 func (m *model) flipBits(dir, suffix string) error {

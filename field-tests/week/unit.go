@@ -36,6 +36,10 @@ var began = time.Date(2026, 12, 7, 5, 0, 0, 0, time.UTC)
 
 // newUnit creates a network on the first node and adds the other nodes with join links.
 func newUnit(ctx context.Context, dir string, names []string) (*unit, error) {
+	return newUnitWithPreset(ctx, dir, names, identity.PresetStandard)
+}
+
+func newUnitWithPreset(ctx context.Context, dir string, names []string, preset identity.Preset) (*unit, error) {
 	u := &unit{dir: dir}
 	first, err := node.Init(filepath.Join(dir, names[0]))
 	if err != nil {
@@ -43,7 +47,7 @@ func newUnit(ctx context.Context, dir string, names []string) (*unit, error) {
 	}
 	defer first.Close()
 	keys := admin.Keys{Home: first}
-	if _, err := keys.CreateNetwork(ctx, "unit", identity.PresetStandard, []byte(adminPassword)); err != nil {
+	if _, err := keys.CreateNetwork(ctx, "unit", preset, []byte(adminPassword)); err != nil {
 		return nil, err
 	}
 	id, err := keys.HostUser(ctx, admin.UserRequest{Name: names[0] + " " + surname, AdminPassword: []byte(adminPassword)}, []byte(userPassword))
