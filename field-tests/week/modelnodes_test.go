@@ -68,6 +68,7 @@ func (m *model) restart(h *host, meanwhile func() error) error {
 func (m *model) skip(_ *user, span string) error {
 	d, err := readSpan(span)
 	m.must(err)
+	m.confirmNewKeys()
 	running := slices.DeleteFunc(slices.Clone(m.hosts), func(h *host) bool { return h.running() == nil })
 	loggedIn := slices.DeleteFunc(slices.Clone(m.users), func(u *user) bool { return u.token == "" || u.belowFloor() })
 	for _, h := range running {

@@ -123,6 +123,21 @@ func (m *model) rejoin(u, admin *user, link wire.AddedUser) error {
 	return nil
 }
 
+// confirmNewKeys does at once what an admin's node does an hour after a join link was used.
+// No node runs for that long before days are skipped.
+func (m *model) confirmNewKeys() {
+	if m.done["newkey"] == 0 {
+		return
+	}
+	m.pass(contact)
+	for _, admin := range m.hosts[:admins] {
+		if m.usable(admin) {
+			m.must(admin.operate("POST /v1/network/renew", wire.AdminCall{AdminPassword: adminPassword}, nil))
+		}
+	}
+	m.pass(contact)
+}
+
 // printSheet notes what is needed if the person's node is lost.
 func (m *model) printSheet(u *user) {
 	var sheet wire.Sheet
