@@ -294,6 +294,7 @@ func (m *model) unarchived() (f findings) {
 		switch {
 		case len(l.stored) == 0 || m.archived[l.mark]:
 		case !m.met && !(owed && m.inTouch(l.by, reader, l.load(textLoad))):
+		case l.by.rolledBack(l.at) && len(reader.restores) > 0 && !l.heldBy(reader): // both have lost it; see checkProofs
 		case named && !owed && (l.waited || l.over() || !l.inTime(reader)):
 		case l.last.File != nil && awaited > 0 && (l.by.forgot(l.at) || l.damaged[l.by]):
 			awaited--

@@ -15,6 +15,8 @@ const (
 	staleEstimate = time.Minute
 	// linkAllowance is the traffic that a script may cause on all links together, besides its files, on each day that it plays.
 	linkAllowance = 4 << 20
+	// rollbackAllowance is added each time a person's device has lost data, after which every conversation gets new keys.
+	rollbackAllowance = 2 << 20
 	// sweepDelay is how long an expired message may stay.
 	sweepDelay = 3 * time.Minute
 )
@@ -161,7 +163,7 @@ func (m *model) checkProofs() {
 		}
 	}
 	for _, l := range m.mail {
-		if l.by.moved > 0 || !l.repeatable() { // its node may be another, or has forgotten it
+		if l.by.moved > 0 || l.by.lost || l.by.revocation != nil { // its node may be another
 			continue
 		}
 		proof, named := proofs[l.by.id.String()]
@@ -180,6 +182,9 @@ func (m *model) checkTraffic() {
 	limit := uint64(linkAllowance * (1 + m.done["skip"]))
 	for _, l := range m.mail {
 		limit += 2 * uint64(len(m.users)*len(l.body))
+	}
+	for _, u := range m.users {
+		limit += rollbackAllowance * uint64(len(u.restores))
 	}
 	if m.network.traffic() > limit {
 		m.fail("flood: the links have carried over %d bytes", limit)

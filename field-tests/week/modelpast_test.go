@@ -63,7 +63,7 @@ var pastFaults = map[string]string{
 	"damaged key":               "rate A 64000 0s; split A - 0s; restart A - 0s; send A B 0s; sector A - 0s; flash A B 2s; meet A - 0s; urgent A 30s 0s; expect A 2m 0s",
 	"restore unheard":           "ntp A - 0s; rate A 64000 0s; send A B 20s; backup B - 0s; send A B 20s; off A - 0s; restore B - 0s; login B - 20s; skip A 8d 5s; on A - 0s; expect A 2m 0s",
 	"failing card":              "ntp A - 0s; rate A 64000 0s" + strings.Repeat("; restart B - 0s; login B - 20s; send A B 5s; journal B - 0s; login B - 0s; expect A 2m 2m", 3),
-	"archive restored":          "ntp A - 0s; archive A - 70s; backup E - 0s; send A B 20s; restore E - 0s; login E - 30s; send A B 0s",
+	"archive restored":          "ntp A - 0s; archive A - 70s; backup E - 0s; send A B 20s; restore E - 0s; send A B 5s; login E - 30s; send A B 0s",
 	"receipt on a full disk":    "rate A 64000 0s; send A B 20s; away B - 0s; logout B - 0s; flash A B 2s; fill A floor 0s; login B - 10s; mend A - 0s; receipts A 2m 0s",
 	"receipt expired":           "ntp A - 0s; rate A 64000 0s; group A D 20s; say A - 20s; away C - 0s; logout C - 0s; say A - 5s; off A - 0s; login C - 45s; skip A 8d 5s; on A - 0s; receipts A 2m 0s",
 	"unseen, node lost":         "send A C 20s; away C - 0s; send A C 0s; photo A C 20s; wreck C - 0s; newkey C A 0s; back C - 0s; expect A 2m 0s",
