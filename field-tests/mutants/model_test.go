@@ -21,7 +21,7 @@ type pastFault struct {
 // pastFaults bring back faults of earlier releases.
 var pastFaults = []pastFault{
 	// Release 2.
-	{"new key", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "late:"},
+	{"new key", "node/chat/internal/standing/judge.go", "j.Bundle == (bundle.ID{})", "true", "late:"},
 	{"archive", "node/chat/epochs/epochs.go", "st == standing.None", "st == standing.None || ep.arch.Archives()", "unarchived:"},
 	{"empty room", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
 	{"restore", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
@@ -37,6 +37,17 @@ var pastFaults = []pastFault{
 	{"gateways parted", "node/internal/transport/gateway/liveness.go", "len(hops) == 0", "true", "late:"},
 	{"full disk", "mesh/internal/files/space.go", "!st.refused && !quotaUsed", "true", "(overclaimed|unexplained):"},
 	{"deaf to multicast", "mesh/internal/broadcast/confirm.go", "e.redundant.Missing || len(e.redundant.To) > 0", "false", "late:"},
+
+	// Release 4, in which keys, receipts and requests were each sent once.
+	{"unit without archive", "node/chat/epochs/archiveabsent.go", "!keeps || cfg.ArchiveKeys == nil", "true", "late:"},
+	{"archive restored", "node/internal/admin/archivefeed/copies.go", "c.page.requested.Unopened.has(i)", "false", "unarchived:"},
+	{"late prekey", "node/chat/internal/repair/note.go", "s == NoKey", "false", "late:"},
+	{"restore unheard", "node/chat/delivery/repairrecheck.go", "restore == 0", "true", "late:"},
+	{"failing card", "node/chat/delivery/repairrecheck.go", "restore <= rec.Restore", "rec.Restore > 0", "late:"},
+	{"receipt expired", "node/chat/delivery/repairresend.go", "has || f.recheck", "f.recheck", "unconfirmed:"},
+	{"unseen, node lost", "node/chat/history/person.go", "d.Fetched || d.Read", "d.Got", "late:"},
+	{"unseen, reset", "node/chat/delivery/entitled.go", "ob.Cfg.Policies.Policy(ob.User).Hardened", "false", "disclosed:"},
+	{"restored beside a new key", "node/chat/delivery/entitled.go", "c == claimDenied", "false", "disclosed:"},
 }
 
 // scriptOnly are the faults that only their script finds, because its deadline is tighter than those of random scripts.
