@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
+	"outrider/node/chat/rooms"
 )
 
 // A node's data directory can be restored from a copy: by outrider restore, with cp, or from a
@@ -316,6 +317,7 @@ type copies struct {
 	board       *epochs.Board
 	arch        *epochs.Archive
 	epochs      *epochs.Epochs
+	rooms       *rooms.Rooms
 	receipts    *receipts.Receipts
 	visibility  *visibility
 	screens     *screens

@@ -203,7 +203,7 @@ func (u *Parts) buildSending(own history.Owner) {
 	u.Copies = &copies{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
 		receipts: u.Receipts, visibility: u.Visibility, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
-		progress: u.Progress, lostRows: u.LostRows, lastReuseReport: map[envelope.EpochID]time.Duration{},
+		rooms: u.Rooms, progress: u.Progress, lostRows: u.LostRows, lastReuseReport: map[envelope.EpochID]time.Duration{},
 	}
 	u.Drawers = newDrawers(own, u)
 }

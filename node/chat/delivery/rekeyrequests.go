@@ -172,11 +172,12 @@ func (c *copies) contactIfRestored(ctx context.Context, in identity.Conversation
 		if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(in)); err != nil {
 			return err
 		}
-		// The recheck brings it the messages. A room that it has forgotten needs no contact by every member.
-		if !supportsRepair(c.Cfg, d.User) || c.contactsForRoom(in) {
-			if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil {
-				return err
-			}
+		// The recheck brings it the messages. A room that it has forgotten needs no contact by every
+		// member: the others stand in by turns, in case the moderators are away or have forgotten it too.
+		if supportsRepair(c.Cfg, d.User) && !c.contactsForRoom(in) {
+			rooms.GiveAgain(c.rooms, in, d.ID)
+		} else if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil {
+			return err
 		}
 	}
 	if at > seen {
