@@ -281,13 +281,16 @@ func (m *model) unarchived() (f findings) {
 	if m.archived == nil || reader.token == "" {
 		return nil
 	}
-	var book wire.Logbook
-	reader.get("/v1/archive/logbook?network=1", &book)
-	events, awaited := m.records(book.Network), m.awaitedFiles
+	events, awaited := m.logbook(), m.awaitedFiles
+	proofs := proofsIn(events)
 	for _, l := range m.mail {
 		named := slices.ContainsFunc(events, func(r compliance.Record) bool {
 			e := r.X().Event
 			return e != nil && e.Kind == compliance.EventGap && (r.X().From == l.by.uid() || e.Facts["unopened"] != "" && (l.by.revocation != nil || len(l.by.newKeys) > 0))
+		})
+		sent := l.written.Unix()
+		givenUp := slices.ContainsFunc(proofs[l.by.id.String()].Expired, func(r compliance.Run) bool {
+			return l.by.wrongClock || (l.waited || r.From <= sent) && sent <= r.Until
 		})
 		// A copy is owed for the network's longest lifetime, also after a burn or a recall.
 		owed := l.repeatable() && !l.damaged[l.by] && time.Since(l.written) < m.preset.MaxDelay()-time.Hour
@@ -295,6 +298,7 @@ func (m *model) unarchived() (f findings) {
 		case len(l.stored) == 0 || m.archived[l.mark]:
 		case !m.met && !(owed && m.inTouch(l.by, reader, l.load(textLoad))):
 		case l.by.rolledBack(l.at) && len(reader.restores) > 0 && !l.heldBy(reader): // both have lost it; see checkProofs
+		case givenUp && !owed:
 		case named && !owed && (l.waited || l.over() || !l.inTime(reader)):
 		case l.last.File != nil && awaited > 0 && (l.by.forgot(l.at) || l.damaged[l.by]):
 			awaited--

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"outrider/node/api/wire"
 	"outrider/offline/compliance"
 )
 
@@ -154,14 +153,7 @@ func (m *model) checkProofs() {
 	if m.archived == nil || reader.token == "" {
 		return
 	}
-	var book wire.Logbook
-	reader.get("/v1/archive/logbook?network=1", &book)
-	proofs := map[string]compliance.NodeProof{}
-	for _, r := range m.records(book.Network) {
-		if e := r.X().Event; e != nil && e.Kind == compliance.EventNode {
-			proofs[e.Subject] = compliance.NodeProofOf(*e)
-		}
-	}
+	proofs := proofsIn(m.logbook())
 	for _, l := range m.mail {
 		if l.by.moved > 0 || l.by.lost || l.by.revocation != nil { // its node may be another
 			continue

@@ -199,3 +199,21 @@ func (m *model) records(lines []json.RawMessage) []compliance.Record {
 	}
 	return out
 }
+
+// logbook returns the events that the archiver would record about the network.
+func (m *model) logbook() []compliance.Record {
+	var book wire.Logbook
+	m.users[archiver].get("/v1/archive/logbook?network=1", &book)
+	return m.records(book.Network)
+}
+
+// proofsIn returns what the archive says of each node, by its id.
+func proofsIn(logbook []compliance.Record) map[string]compliance.NodeProof {
+	proofs := map[string]compliance.NodeProof{}
+	for _, r := range logbook {
+		if e := r.X().Event; e != nil && e.Kind == compliance.EventNode {
+			proofs[e.Subject] = compliance.NodeProofOf(*e)
+		}
+	}
+	return proofs
+}
