@@ -72,5 +72,6 @@ var pastFaults = map[string]string{
 	"restored beside a new key": "group B - 20s; backup D - 0s; say B - 5s; say C - 20s; newkey A A 20s; restore D - 2s; login D - 20s",
 	"restored in a full unit":   "preset A standard 0s; rate A 64000 0s; tak A - 70s; located A - 0s; backup B - 0s; flash A B 0s; send C G 20s; restore B - 0s; on B - 0s; urgent A 30s 0s; expect A 2m 0s",
 	"restored owner":            "backup A - 0s; group A - 6m; restore A - 0s",
+	"power cuts in one minute":  "send C D 2s; journal D - 0s; login D - 2s; send C D 10s; journal D - 0s; login D - 10s; send C D 2s; journal D - 0s; login D - 10s",
 	"erased, restored":          "backup B - 0s; burn A B 70s; send A B 5s; recall A - 5s; brief A B 3m; restore B - 0s; login B - 3m",
 }

@@ -3,6 +3,7 @@ package delivery
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
+	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
@@ -54,11 +56,17 @@ func (c *copies) AfterRollback() error { return c.startOver(c.Cfg.Clock.Now(), 0
 // used twice. The folder argument is Config.Restored in Unix milliseconds, or 0 if the restore
 // was detected in another way.
 func (c *copies) startOver(at time.Time, folder int64) error {
-	seen := uint32(0)
+	seen, err := c.lastStart()
+	if err != nil {
+		return fmt.Errorf("chat: start over: %w", err)
+	}
 	if d, ok := c.Cfg.Roster.Device(c.Device); ok {
-		seen = newestNumber(d)
+		seen = max(seen, newestNumber(d))
 	}
 	if err := c.epochs.Ring.StartOver(at, seen); err != nil {
+		return fmt.Errorf("chat: start over: %w", err)
+	}
+	if err := c.saveStart(); err != nil {
 		return fmt.Errorf("chat: start over: %w", err)
 	}
 	c.Cfg.Log.Warn("chat: this device was restored from a backup or has lost data; requesting missing data from the others")
@@ -66,13 +74,40 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 	// requests to all partners.
 	c.epochs.Unshown = true
 	c.progress.lookAgain()
-	err := c.board.Save(func(b *epochs.BackRecord) {
+	err = c.board.Save(func(b *epochs.BackRecord) {
 		*b = epochs.BackRecord{Folder: cmp.Or(folder, b.Folder), At: prekey.RestoredAt(c.epochs.Ring.NextPrekey()), Redo: true, Began: c.NowMS(), Elapsed: c.Elapsed()}
 	})
 	if err != nil {
 		return err
 	}
 	return c.lostRows.markAnnounced()
+}
+
+// startID names the vault's entry for the prekey number of the latest start-over. It is kept in the
+// vault's files, because the store may be lost again before the clock has moved on. Others would
+// not notice a start-over with the same number, and a lower one would retire this device.
+var startID = identity.Hash(identity.LabelKeystoreVault, []byte("start"))
+
+// lastStart returns the number that saveStart has saved, or 0.
+func (c *copies) lastStart() (number uint32, err error) {
+	value, err := c.hist.Vault.Get([16]byte(startID[:16]))
+	if errors.Is(err, secret.ErrNone) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	_, err = binary.Decode(value, binary.BigEndian, &number)
+	return number, err
+}
+
+func (c *copies) saveStart() error {
+	value := binary.BigEndian.AppendUint32(nil, c.epochs.Ring.NextPrekey())
+	if err := c.hist.Vault.Put([16]byte(startID[:16]), value); err != nil {
+		return err
+	}
+	c.hist.Writer.Checkpoint()
+	return c.hist.Vault.Commit()
 }
 
 // handleRollback starts over when there is evidence that this device has forgotten messages
@@ -120,10 +155,14 @@ func (c *copies) Look(ctx context.Context) {
 
 func (c *copies) run(ctx context.Context) error {
 	if d, ok := c.Cfg.Roster.Device(c.Device); ok {
+		started, err := c.lastStart()
+		if err != nil {
+			return err
+		}
 		n := newestNumber(d)
 		switch at := prekey.RestoredAt(n); {
 		case n < c.epochs.Ring.NextPrekey():
-		case isLaterRestore(at, prekey.RestoredAt(c.epochs.Ring.NextPrekey())):
+		case isLaterRestore(at, prekey.RestoredAt(max(started, c.epochs.Ring.NextPrekey()))):
 			if err := c.retire(ctx, at); err != nil {
 				return err
 			}
