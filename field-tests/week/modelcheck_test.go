@@ -297,7 +297,7 @@ func (m *model) unarchived() (f findings) {
 		switch {
 		case len(l.stored) == 0 || m.archived[l.mark]:
 		case !m.met && !(owed && m.inTouch(l.by, reader, l.load(textLoad))):
-		case l.by.rolledBack(l.at) && len(reader.restores) > 0 && !l.heldBy(reader): // both have lost it; see checkProofs
+		case l.untraceable(reader):
 		case givenUp && !owed:
 		case named && !owed && (l.waited || l.over() || !l.inTime(reader)):
 		case l.last.File != nil && awaited > 0 && (l.by.forgot(l.at) || l.damaged[l.by]):
@@ -307,4 +307,12 @@ func (m *model) unarchived() (f findings) {
 		}
 	}
 	return f
+}
+
+// untraceable tells whether a message was lost by its sender's node, and also by the archive's or by
+// those of all its readers. Nobody can then name the gap, but checkProofs demands that the period stays unproven.
+func (l *mail) untraceable(archive *user) bool {
+	kept := func(u *user) bool { return !u.lost && u.view.has(l) }
+	lostAgain := len(archive.restores) > 0 || !slices.ContainsFunc(l.to, kept)
+	return l.by.rolledBack(l.at) && !l.heldBy(archive) && lostAgain
 }
