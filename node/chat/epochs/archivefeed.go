@@ -64,7 +64,8 @@ func (ep *Epochs) KeepReceived(ctx context.Context, b bundle.Bundle, m *envelope
 	if ep.Cfg.ArchiveKeys == nil || len(ep.arch.State.Readers) == 0 {
 		return nil
 	}
-	leftOut := ep.archivesWithout(m.Epoch, func(d chat.Device) bool { return ep.PrekeyOf(d) != nil })
+	forwarded := !ep.beganInAbsence(m.Epoch)
+	leftOut := ep.archivesWithout(m.Epoch, func(d chat.Device) bool { return forwarded && ep.PrekeyOf(d) != nil })
 	leftOut = slices.DeleteFunc(leftOut, func(u identity.UserID) bool {
 		a := ArchiveAbsence(ep.Cfg, u)
 		return a.Absent && !a.Refuses
@@ -74,6 +75,37 @@ func (ep *Epochs) KeepReceived(ctx context.Context, b bundle.Bundle, m *envelope
 		return nil
 	}
 	return ep.keepCopy(ctx, m.Epoch, chat.ArchiveCopy{Message: b, Absent: leftOut, Key: &key})
+}
+
+// recUnforwarded is the record of the held epochs that have no placeholder, and whose secret this
+// device could not forward to an archive user.
+const recUnforwarded = "unforwarded"
+
+// beganInAbsence reports whether an archive user may lack an epoch's secret, also after its return.
+func (ep *Epochs) beganInAbsence(e envelope.EpochID) bool {
+	var unforwarded []envelope.EpochID
+	ep.recs.Read(recUnforwarded, &unforwarded)
+	info, _ := ep.Ring.Info(e)
+	return slices.Contains(unforwarded, e) || slices.ContainsFunc(info.Members, ep.arch.isPlaceholder)
+}
+
+// noteUnforwarded remembers a new epoch if one of its archive users has no usable prekey here.
+func (ep *Epochs) noteUnforwarded(e envelope.EpochID) error {
+	keyless := ep.archivesWithout(e, func(d chat.Device) bool { return ep.PrekeyOf(d) != nil })
+	if len(keyless) == 0 || ep.beganInAbsence(e) {
+		return nil
+	}
+	var unforwarded []envelope.EpochID
+	ep.recs.Read(recUnforwarded, &unforwarded)
+	unforwarded = slices.DeleteFunc(unforwarded, func(id envelope.EpochID) bool {
+		_, held := ep.Ring.Info(id)
+		return !held
+	})
+	value, err := identity.Marshal(append(unforwarded, e))
+	if err != nil {
+		return err
+	}
+	return ep.recs.PutRecord(recUnforwarded, value)
 }
 
 func (ep *Epochs) keepCopy(ctx context.Context, e envelope.EpochID, c chat.ArchiveCopy) (err error) {

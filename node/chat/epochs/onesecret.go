@@ -63,6 +63,9 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 			err = x.Submit(ctx, w)
 		}
 	}
+	if err == nil {
+		err = x.epochs.noteUnforwarded(info.ID)
+	}
 	if err != nil {
 		x.Cfg.Log.Warn("chat: an epoch is not passed on to the archive", "err", err)
 	}

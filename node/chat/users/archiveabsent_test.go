@@ -117,6 +117,39 @@ func TestPretendedAbsenceHidesNothing(t *testing.T) {
 	})
 }
 
+// TestEpochOfAnAbsenceHidesNothingLater has a sender who keeps to an epoch whose secret the
+// recipient could not forward.
+func TestEpochOfAnAbsenceHidesNothingLater(t *testing.T) {
+	for name, placeholder := range map[string]bool{"placeholder": true, "device only": false} {
+		t.Run(name, func(t *testing.T) {
+			archived(t, func(t *testing.T, p *pair, dk *device) {
+				p.a.feed(dk, p.da)
+				atBob := p.b.feed(dk, p.db)
+				p.world.change(func() {
+					p.b.keyless = dk.user
+					if placeholder {
+						p.a.keyless = dk.user
+					}
+				})
+				p.nameEverywhere(dk.user)
+				for range 3 { // until one-time keys have replaced the first epoch
+					p.da.text(p.bob, "during the absence")
+					p.settle()
+				}
+				p.world.change(func() { p.b.keyless = nil })
+				m := p.da.text(p.bob, "afterwards")
+				p.settle()
+				sealed := must(p.da.session().parts.Hist.Get(m.ID)).Sealed
+				atBob.mu.Lock()
+				defer atBob.mu.Unlock()
+				if atBob.keys[sealed.ID] == nil {
+					t.Error("Bob keeps no copy for the archive, want one")
+				}
+			})
+		})
+	}
+}
+
 func TestMembersWhoDisagreeOnTheAbsenceShareAnEpoch(t *testing.T) {
 	archived(t, func(t *testing.T, p *pair, dk *device) {
 		p.a.feed(dk, p.da)
