@@ -78,7 +78,10 @@ func (sn *sender) handOver(ctx context.Context, now time.Duration, old *stream) 
 	}
 	for _, pg := range slices.Clone(old.pages) {
 		copied, err := sn.ledger.copyPage(ctx, old, pg, to)
-		if err == nil && copied {
+		if err == nil && copied > 0 && copied < pg.Count {
+			err = sn.noteOutcome(ctx, old, pg) // only the old device could open the others
+		}
+		if err == nil && copied > 0 {
 			err = sn.deletePage(ctx, old, pg)
 		}
 		if err != nil {
@@ -91,26 +94,27 @@ func (sn *sender) handOver(ctx context.Context, now time.Duration, old *stream) 
 			return err
 		}
 	}
+	old.expiredUnlisted = false
 	return sn.ledger.forgetExpired(ctx, old, expired)
 }
 
-// copyPage adds a page's messages for any device to other streams, and reports whether it had any.
-func (l *ledger) copyPage(ctx context.Context, old *stream, pg *page, to []*stream) (copied bool, err error) {
+// copyPage adds a page's messages for any device to other streams, and returns their number.
+func (l *ledger) copyPage(ctx context.Context, old *stream, pg *page, to []*stream) (copied int, err error) {
 	for i := range pg.Count {
 		r, b, ok, err := l.entry(old, pg.First+uint32(i))
 		if err != nil {
-			return false, err
+			return 0, err
 		}
 		if !ok || !r.AnyDevice {
 			continue
 		}
-		copied = true
+		copied++
 		for _, s := range to {
 			l.mu.Lock()
 			err := l.add(ctx, s, b.ID(), r)
 			l.mu.Unlock()
 			if err != nil {
-				return false, err
+				return 0, err
 			}
 		}
 	}

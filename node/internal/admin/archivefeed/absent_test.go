@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -45,6 +46,7 @@ func owingOneMessage(t *testing.T, knewDevice bool) *absenceRig {
 	r.device.Prekeys = []identity.PrekeyBundle{{Number: 1, NotAfter: r.d.Now().Add(day), Public: must(prekey.Public([32]byte{1}))}}
 	d := *r.d
 	d.Agent, d.People, d.MaxLife = r, r, day
+	d.Log = slog.New(slog.DiscardHandler)
 	d.Wake, d.PacketRadio = func() {}, func() bool { return false }
 	d.Channel = func() chat.Channel { return chat.Channel{} }
 	d.Hosted = func() ([]identity.UserID, error) { return nil, nil }
@@ -84,10 +86,7 @@ func TestOnlyTheArchiveOpensAKeptKey(t *testing.T) {
 func TestHowAnOwedCopyTravels(t *testing.T) {
 	type notes struct{ lists, longLived, underPrekey, forOthers int }
 	returns := func(r *absenceRig) { r.expired = false }
-	moves := func(r *absenceRig) {
-		r.expired, r.device.Key = false, must(identity.NewPrivateKey()).Public()
-		r.device.ID = r.device.Key.DeviceID()
-	}
+	moves := (*absenceRig).moveArchive
 	for _, c := range []struct {
 		name       string
 		knewDevice bool
@@ -96,6 +95,10 @@ func TestHowAnOwedCopyTravels(t *testing.T) {
 	}{
 		{"still absent", true, func(*absenceRig) {}, notes{lists: 1, longLived: 1}},
 		{"still absent, policy refuses", true, func(r *absenceRig) { r.refuses = true }, notes{lists: 1}},
+		{"only a last resort, policy refuses", true, func(r *absenceRig) {
+			r.expired, r.refuses = false, true
+			r.device.Prekeys[0].Number, r.device.Prekeys[0].KEM = 0, prekey.KEMID
+		}, notes{lists: 1}},
 		{"back", true, returns, notes{lists: 1, underPrekey: 1}},
 		{"back on another device", true, moves, notes{lists: 1, underPrekey: 1}},
 		{"never met", false, func(*absenceRig) {}, notes{}},
@@ -123,6 +126,57 @@ func TestHowAnOwedCopyTravels(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: sent %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func (r *absenceRig) moveArchive() {
+	r.expired, r.device.Key = false, must(identity.NewPrivateKey()).Public()
+	r.device.ID = r.device.Key.DeviceID()
+}
+
+func (r *absenceRig) tick(changed bool) {
+	if err := r.service.sender.tick(r.t.Context(), r.now, changed, nil, nil); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func TestNextDeviceLearnsOfCopiesForTheLostOne(t *testing.T) {
+	for _, ownList := range []bool{true, false} {
+		r := owingOneMessage(t, true)
+		if ownList {
+			r.service.Flush(t.Context())
+		}
+		b := must(bundle.New(bundle.Header{Version: bundle.Version, Lifetime: time.Hour, Kind: bundle.KindMessage}, []byte("for one device"), 0))
+		if err := r.service.KeepForArchive(t.Context(), []identity.DeviceID{r.device.ID}, b, nil); err != nil {
+			t.Fatal(err)
+		}
+		series := r.streams[r.device.ID].record.Series
+		r.moveArchive()
+		r.tick(true)
+		r.now += day
+		r.tick(false)
+		if got := r.streams[r.device.ID].record.Expired; len(got) != 1 || got[0].Series != series || got[0].End != 2 {
+			t.Errorf("on a list of its own %v: given up %+v, want the second message of series %d", ownList, got, series)
+		}
+	}
+}
+
+// TestNoListDeniesCollectedMessages has a node that was updated during the absence. Its messages
+// wait in another stream than the device's, whose period also covers them.
+func TestNoListDeniesCollectedMessages(t *testing.T) {
+	for range 8 { // the streams are in a map
+		r := owingOneMessage(t, false)
+		if err := r.start(t.Context(), r.device); err != nil {
+			t.Fatal(err)
+		}
+		collecting := r.streams[r.userKey.DeviceID()]
+		r.streams = map[identity.DeviceID]*stream{r.device.ID: r.streams[r.device.ID], collecting.device: collecting}
+		r.now += time.Hour
+		r.expired = false
+		r.tick(true)
+		if got := r.streams[r.device.ID].pages[0].Count; got != 1 {
+			t.Fatalf("the first list names %d messages, want 1", got)
 		}
 	}
 }

@@ -27,7 +27,7 @@ const cborHead = 3
 // sendCopies sends some messages of a page.
 func (sn *sender) sendCopies(ctx context.Context, now time.Duration, s *stream, pg *page, r route, which selection) error {
 	c := copier{sender: sn, stream: s, page: pg, near: r.near, now: now, which: which, described: map[string]bool{}}
-	c.prekey = prekey.Choose(r.prekeys, sn.d.Now(), sn.d.MaxLife, true)
+	c.prekey = prekey.Choose(r.prekeys, sn.d.Now(), sn.d.MaxLife, !sn.d.People.RefusesWithoutArchive())
 	c.plain = batch{carriers: &pg.Carriers, limit: sn.pace(r).copyBytes}
 	c.keyed = batch{carriers: &pg.KeyCarriers, limit: c.plain.limit}
 	if c.prekey != nil { // on any radio, as many as possible share the prekey's overhead

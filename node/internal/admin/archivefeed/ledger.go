@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -244,10 +243,20 @@ func (l *ledger) follow(ctx context.Context) error {
 	return nil
 }
 
+// all lists the stopped streams first. They must hand over their messages before a successor
+// makes a list of the same period.
 func (l *ledger) all() []*stream {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Collect(maps.Values(l.streams))
+	var stopped, others []*stream
+	for _, s := range l.streams {
+		if s.record.Stopped {
+			stopped = append(stopped, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	return append(stopped, others...)
 }
 
 // A backlog describes the messages of a stream that are on no list.

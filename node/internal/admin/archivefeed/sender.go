@@ -107,7 +107,7 @@ func (sn *sender) serve(ctx context.Context, now time.Duration, s *stream, chang
 	}
 	failure := sn.takeRequests(ctx, now, s, arrived)
 	failure = cmp.Or(failure, sn.closeFinished(ctx, now, s, confirmed))
-	if changed {
+	if changed || s.expiredUnlisted {
 		failure = cmp.Or(failure, sn.handOver(ctx, now, s))
 	}
 	r, reachable := sn.route(s)
