@@ -16,6 +16,7 @@ import (
 
 	"outrider/field-tests/exercise"
 	"outrider/field-tests/modems"
+	"outrider/mesh/identity"
 	simair "outrider/mesh/sim/air"
 	"outrider/node"
 	"outrider/node/api/wire"
@@ -167,6 +168,10 @@ func TestArchiveProvesOnlyWhatIsWritten(t *testing.T) {
 
 // atTwoSites plays a test in a process of its own, after the sites have learnt of the archive and parted.
 func atTwoSites(t *testing.T, wayName string, play func(*twoSites, siteWay)) {
+	atTwoSitesWithPreset(t, wayName, identity.PresetStandard, play)
+}
+
+func atTwoSitesWithPreset(t *testing.T, wayName string, preset identity.Preset, play func(*twoSites, siteWay)) {
 	if os.Getenv(radioEnv) == "" {
 		t.Parallel()
 		t.Log(radioProcess(t, t.Name(), wayName))
@@ -178,7 +183,7 @@ func atTwoSites(t *testing.T, wayName string, play func(*twoSites, siteWay)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
 		r, way := &radioUnit{t: t}, siteWays()[wayName]
-		u, err := newUnit(t.Context(), filepath.Join(dir, "unit"), names[:5])
+		u, err := newUnitWithPreset(t.Context(), filepath.Join(dir, "unit"), names[:5], preset)
 		r.must(err)
 		r.world, err = newWorld(Config{Seed: 1}, u, dir, a, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
 		r.must(err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/api/wire"
 	backups "outrider/node/board"
@@ -70,7 +71,7 @@ func (s *twoSites) awaitRecords(limit time.Duration, want ...string) {
 }
 
 // TestAbsentArchiveStopsNobody writes when site B has even forgotten the archive's certificate.
-// The copies outlast expiry, a recall, and a restart after which the sender stays logged out.
+// The copies outlast expiry, burning, a recall, and a restart after which the sender stays logged out.
 func TestAbsentArchiveStopsNobody(t *testing.T) {
 	for _, name := range []string{"relays", "drive"} {
 		t.Run(name, func(t *testing.T) {
@@ -78,6 +79,7 @@ func TestAbsentArchiveStopsNobody(t *testing.T) {
 				s.outliveArchiveKeys(125)
 				s.deliver(object{"text": "contact north", "precedence": "flash"})
 				s.deliver(object{"text": "gone in a minute", "ttl_s": 60})
+				s.deliverAndBurn("eyes only")
 				file := s.deliverFile("recalled.bin", []byte("taken back"))
 				s.post(s.sender, "messages/"+file+"/recall", object{}, nil)
 				time.Sleep(time.Minute)
@@ -86,7 +88,7 @@ func TestAbsentArchiveStopsNobody(t *testing.T) {
 				if way.open != nil {
 					way.open(s)
 				}
-				s.awaitProof(way, "contact north", "gone in a minute", "recalled.bin")
+				s.awaitProof(way, "contact north", "gone in a minute", "eyes only", "recalled.bin")
 				if got, want := string(s.files["recalled.bin"]), "taken back"; got != want {
 					s.t.Errorf("the recalled file is archived as %q, want %q", got, want)
 				}
@@ -126,6 +128,51 @@ func TestPolicyRefusesWithoutTheArchive(t *testing.T) {
 		way.limit = 12 * time.Minute // lists are ten minutes apart
 		s.awaitProof(way, "it waits")
 		s.wantInAnswer(s.sender, "/v1/messages/"+m.ID, `"state":"delivered"`)
+	})
+}
+
+// deliverAndBurn returns when the text has burned at its recipient.
+func (s *twoSites) deliverAndBurn(text string) {
+	s.t.Helper()
+	s.deliver(object{"text": text, "burn_s": 10})
+	s.must(s.recipient.forEachMessage(func(m wire.Message) error {
+		return s.recipient.request(apiCall{method: "POST", path: "/v1/messages/" + m.ID + "/read"}, nil)
+	}))
+	time.Sleep(2 * time.Minute)
+	s.must(s.recipient.forEachMessage(func(m wire.Message) error {
+		if m.Text != nil && *m.Text == text {
+			s.t.Errorf("the recipient still has %q, want it burned", text)
+		}
+		return nil
+	}))
+}
+
+func TestOpsecRefusesUntilTheArchiveReturns(t *testing.T) {
+	atTwoSitesWithPreset(t, "relays", identity.PresetOpsec, func(s *twoSites, way siteWay) {
+		s.confirmUsers()
+		warned := 0
+		for day := 2; !s.archiveAtSender().Refuses; day += 2 {
+			if day > 18 {
+				s.t.Fatalf("archive = %+v, want refusal within 17 days", s.archiveAtSender())
+			}
+			if !s.archiveAtSender().Stops.IsZero() {
+				warned += 2
+			}
+			s.skipToDay(day)
+		}
+		if warned < 4 {
+			s.t.Errorf("warned for %d days, want at least 4", warned)
+		}
+		var m wire.Message
+		s.post(s.sender, "messages", object{"to": s.recipient.id.String(), "text": "it waits"}, &m)
+		s.must(s.sender.request(apiCall{method: "PUT", path: "/v1/watch/emergency/" + strings.Repeat("a", 32), body: object{}}, nil))
+		time.Sleep(30 * time.Second)
+		s.wantInAnswer(s.sender, "/v1/messages/"+m.ID+"/why", "no current keys of the archive")
+		s.wantInAnswer(s.recipient, "/v1/obligations", s.sender.id.String())
+		way.open(s)
+		s.lastSent = time.Now().Truncate(time.Second)
+		way.limit = 12 * time.Minute // lists are ten minutes apart
+		s.awaitProof(way, "it waits")
 	})
 }
 
