@@ -294,11 +294,13 @@ func (d *draft) badDisk() {
 		d.add("return", who, "-", d.pause())
 		d.write(who, peer)
 	case "floor":
+		d.add("away", peer, "-", 0) // or the phone's report would stand in for the lost receipt
 		d.add("logout", peer, "-", 0)
 		d.write(who, peer)
 		d.add("fill", who, "floor", 0)
 		d.add("login", peer, "-", 10*time.Second)
 		d.add("mend", 0, "-", 0)
+		d.add("settle", 0, "-", 0)
 	}
 	d.meanwhile()
 }
