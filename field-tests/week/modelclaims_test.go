@@ -105,7 +105,8 @@ func (m *model) checkClaims() {
 }
 
 func (m *model) checkStatus(l *mail, u *user) {
-	if l.damaged[u] || !m.entitled(l, u) {
+	unobserved := u.bridge && u.token == "" // a TAK client can keep the keys unlocked; the next login tells
+	if unobserved || l.damaged[u] || !m.entitled(l, u) {
 		return
 	}
 	if l.confirmed[u] > 0 && l.stored[u] == 0 {
