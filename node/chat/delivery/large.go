@@ -56,6 +56,7 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		if ib.admit(m) != nil {
 			return true // tallies from an archive user are ignored
 		}
+		ib.repairs.queries.hear(m)
 		_, err := ib.rooms.Admit(m, false)
 		return err == nil && ib.confirmations.takeTally(o, m) == nil
 	})

@@ -120,10 +120,10 @@ func (rp *repairs) takeNote(ctx context.Context, n *arrivedNote, pause pauseFunc
 	return true, rp.queries.answered(from, &n.Note, result)
 }
 
-// opened takes note of messages that were just stored. Their senders are logged in and within reach.
+// opened takes note of messages that were just stored.
 func (rp *repairs) opened(msgs []*envelope.Opened) {
 	for _, m := range msgs {
-		rp.queries.heard[m.Device] = rp.Cfg.Clock.Elapsed()
+		rp.queries.hear(m)
 	}
 	rp.answers.opened(msgs)
 }

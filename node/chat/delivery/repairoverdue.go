@@ -123,6 +123,9 @@ func (qs *queries) overdueAt(r *history.Record, since time.Duration) time.Durati
 		delay += path.Airtime(f.Seal.Blob.Length)
 	}
 	sealed := time.Duration(r.Sealed.At) * time.Second
+	if r.Urgent() && qs.lastReceipt > max(0, sealed-path.Overdraft()) {
+		delay += path.Overdraft()
+	}
 	return max(max(sealed+delay, since)+path.Patience(r.Urgent()), sealed+repair.ResendPause.After(r.Repairs))
 }
 

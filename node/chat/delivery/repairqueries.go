@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
@@ -67,6 +69,7 @@ type queries struct {
 	heard          map[identity.DeviceID]time.Duration // when a message of each device was last opened
 	rechecks       map[identity.DeviceID]recheckCount
 	budget         repair.Budget
+	lastReceipt    time.Duration // when a receipt or tally of any device was last opened
 	nextSample     time.Duration
 	devicesChanged bool // findRestored is due
 	wasIsolated    bool // some timers are stopped until the node has a contact
@@ -96,6 +99,15 @@ func (qs *queries) store(id identity.DeviceID, rec queryRecord) error {
 		return err
 	}
 	return qs.recs.PutRecord(recRepair+id.String(), value)
+}
+
+// hear takes note of an authentic message, whose sender is logged in and within reach.
+func (qs *queries) hear(m *envelope.Opened) {
+	now := qs.Cfg.Clock.Elapsed()
+	qs.heard[m.Device] = now
+	if t := m.Inner.Type; t == content.TypeReceipt || t == content.TypeRead || t == content.TypeTally {
+		qs.lastReceipt = now
+	}
 }
 
 // hurry asks the devices that have not confirmed r at the next review.

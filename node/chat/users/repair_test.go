@@ -419,3 +419,22 @@ func TestARecallGoesOutWhileARepairWaits(t *testing.T) {
 		wantShredded(t, "wrong order", q.all...)
 	})
 }
+
+// Only the first urgent receipts of a series overdraw their share of a slow channel. The others are late by design.
+func TestASeriesOfFlashesCausesNoQuery(t *testing.T) {
+	inSquad(t, 10, func(t *testing.T, q *squad) {
+		q.onChannel(24_000)
+		q.create(false, ten)
+		q.meetFor(15 * time.Minute)
+		notes := q.notesMade(func() {
+			for _, d := range q.who("ABCDEF") {
+				d.send(chat.Draft{To: q.in, Text: "contact", Precedence: bundle.Flash})
+				q.exchange(20 * time.Second)
+			}
+			q.exchange(3 * time.Minute)
+		})
+		if notes != 0 {
+			t.Errorf("%d notes while all receipts are on their way, want none", notes)
+		}
+	})
+}

@@ -15,6 +15,7 @@ const (
 	// airtime for one receipt. Urgent receipts overdraw their share, and need a part of a round.
 	routineRounds       = 4
 	urgentRoundsDivisor = 3
+	overdraftRounds     = 2
 	// receiptBytes and receiptShare are those with which package airtime paces receipts.
 	receiptBytes = 450
 	receiptShare = 0.03
@@ -74,6 +75,10 @@ func (p Path) Patience(urgent bool) time.Duration {
 	}
 	return routinePatience + round*routineRounds
 }
+
+// Overdraft returns how much longer an urgent receipt may take if its sender has confirmed other mail
+// within that time, and so has overdrawn its share already.
+func (p Path) Overdraft() time.Duration { return p.round(receiptBytes, receiptShare) * overdraftRounds }
 
 // Grace returns how long a reader waits before it reports that it lacks a message.
 func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
