@@ -34,7 +34,11 @@ func TestReleasesShowReportsAndUrgentCorrections(t *testing.T) {
 		order := post("/v1/messages", wire.NewText{Draft: wire.Draft{To: "bob", Precedence: "flash"}, Text: "move to RP"})
 		awaitFlash("move to RP")
 		post("/v1/messages/"+order.ID+"/edit", wire.NewWords{Text: "RP is mined"})
-		awaitFlash("Correction of")
+		if old == release4.program(t) { // it alerts for the edit itself
+			awaitFlash("RP is mined")
+		} else {
+			awaitFlash("Correction of")
+		}
 
 		var open wire.Obligations
 		must(t, p.alice.API.Do(ctx, "GET", "/v1/obligations", nil, &open))

@@ -15,7 +15,7 @@ import (
 )
 
 // With default settings a TAK position is one message in the room of all users. Release 1, which
-// has no rooms, gets a copy. Today's nodes show it in the direct chat.
+// has no rooms, gets a copy. Release 4 and later show it in the direct chat.
 func TestReleasesShowATAKPositionForAll(t *testing.T) { withEachRelease(t, showsATAKPosition) }
 
 func showsATAKPosition(t *testing.T, was, is string) {
@@ -38,7 +38,7 @@ func showsATAKPosition(t *testing.T, was, is string) {
 			got, err = s.API.Inbox(ctx)
 			return slices.ContainsFunc(got, func(m wire.Message) bool { return m.Location != nil && m.Location.Lat == 48.5 }), err
 		}))
-		inRoom := s.user == "bob" && was != Old(t)
+		inRoom := s.user == "bob" && (was == release2.program(t) || was == release3.program(t))
 		if len(got) != 1 || strings.HasPrefix(got[0].In, "room:") != inRoom {
 			t.Errorf("%s has %+v, want one position (in a room: %t)", s.user, got, inRoom)
 		}
