@@ -86,14 +86,16 @@ func (ob *outbox) claimOf(r *history.Record, u identity.UserID, entries []histor
 		return claimServed // a note
 	}
 	re := ob.reachOf(r, u, entries)
-	// Members get the present value of an item or a live position, whatever they had before.
+	// Members get the present value of an item or a live position, whatever they had before,
+	// unless their key replaces a verified one.
 	isState := r.Item != nil || r.Live()
+	getsState := isState && (re.sameKey || !ob.people.Outgrown(u))
 	// The sender cannot be asked about content that has no entry in a chat.
 	unlisted := r.Live() || r.Remark()
 	switch {
 	case re.burned:
 		return claimDenied
-	case !re.newDevice, re.had && re.lacking, re.had && isState, r.Live() && re.oldDevice:
+	case !re.newDevice, re.had && re.lacking, re.had && getsState, r.Live() && re.oldDevice:
 		return claimServed
 	case re.had:
 		return claimDenied

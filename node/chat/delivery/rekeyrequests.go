@@ -273,6 +273,7 @@ func (c *copies) resend(ctx context.Context, device identity.DeviceID, again []*
 	for _, r := range again {
 		for i, d := range r.Devices {
 			if d.ID == device {
+				r.NoteFileLoss(&r.Devices[i])
 				r.Devices[i].Got = false
 				r.Devices[i].Read = false
 				r.Devices[i].File = false

@@ -103,6 +103,9 @@ func (rs *resender) record(r *history.Record, d *history.DeviceRecord, f finding
 	opened := f.Status == repair.Opened && (r.Remark() || d.Got)
 	has := f.Status == repair.Stored || opened
 	hasFile := has && (opened || f.Flags&repair.Complete != 0)
+	if f.recheck && !hasFile {
+		r.NoteFileLoss(d)
+	}
 	if has || f.recheck {
 		d.Got = has
 		d.Lost = d.Lost || !has

@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"outrider/mesh/envelope/content"
 	"outrider/node/chat/history"
@@ -37,7 +38,10 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	oldBlob := r.Blob()
 	sole := r.Sole
 	changes := r.File.IsChanges()
-	r.Past = append([]history.SealedRecord{old}, r.Past[:min(len(r.Past), maxSealings-1)]...)
+	r.Past = append([]history.SealedRecord{old}, r.Past...)
+	if len(r.Past) > maxSealings {
+		r.Past = slices.Delete(r.Past, maxSealings-1, len(r.Past)-1) // most readers know it by the first
+	}
 	r.Sealed, r.Doubt = nil, nil
 	t := ob.hist.Begin()
 	t.Add(ob.hist.DropName(history.NameBundle, old.ID[:]))

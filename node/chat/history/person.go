@@ -10,13 +10,20 @@ import (
 // message. For content that no client confirms, such as a reaction, the device stands for the person.
 func (r *Record) ReachedPerson(d DeviceRecord) bool {
 	if d.Fetched || d.Read {
-		return r.File == nil || r.CompleteOn(d) || d.Lost // it may have been complete before the loss
+		return r.File == nil || r.CompleteOn(d) || d.HadFile
 	}
 	emergency := r.Item != nil && r.Item.Personal && len(r.Item.Body) > 0
 	if emergency || r.Type == chat.TypeEdit {
 		return false
 	}
 	return r.CompleteOn(d) && (r.Remark() || r.Live() || r.Type == chat.TypeCall)
+}
+
+// NoteFileLoss remembers whether device d had the complete file, before its receipts are taken back.
+func (r *Record) NoteFileLoss(d *DeviceRecord) {
+	if r.File != nil && r.CompleteOn(*d) {
+		d.HadFile = true
+	}
 }
 
 // AwaitsConsent reports whether the sender has to agree before a recipient's new device gets r.

@@ -165,6 +165,7 @@ type DeviceRecord struct {
 	Fetched bool `cbor:"8,keyasint,omitempty"` // a client of the device has fetched it
 	// AwaitsConsent is set if its user has a new device, which gets the message only if the sender agrees.
 	AwaitsConsent bool `cbor:"9,keyasint,omitempty"`
+	HadFile       bool `cbor:"10,keyasint,omitempty"` // it had the complete file before it lost data
 }
 
 // rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.

@@ -188,3 +188,74 @@ func TestNoEditDisclosesAMessageThatThePersonHad(t *testing.T) {
 		}
 	})
 }
+
+// resetVerifiedB resets B, whose old key A has verified.
+func (q *squad) resetVerifiedB() {
+	q.bob, q.db = q.one("B").user, q.one("B")
+	must(q.one("A").session().Trust(q.t.Context(), q.bob.id, chat.Fingerprint(q.bob.id, q.bob.key.Public()), true))
+	q.all[1] = q.anew()
+	q.nodes = append(q.nodes, q.one("C").node)
+}
+
+func TestNoRepairGivesAnItemToAKeyThatReplacesAVerifiedOne(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		q.one("A").putItem(q.in, "cache", "bridge")
+		q.among("AB")
+		q.wantItems("B", "cache=bridge:A")
+		q.a.drop(func(bundle.Header) bool { return true })
+		q.resetVerifiedB()
+		q.exchange(3 * time.Minute)
+		q.wantItems("C", "cache=bridge:A")
+		q.wantItems("B", "")
+	})
+}
+
+func TestConsentBeforeThePrekeysLosesNoRoomMessage(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		a := q.one("A")
+		m := q.says("A", "unseen")
+		q.settle()
+		q.change(func() { q.a.keyless = q.all[1].user })
+		q.resetVerifiedB()
+		q.exchange(time.Minute)
+		a.wantState(m.ID, chat.StateFailed)
+		must(a.session().Retry(t.Context(), m.ID))
+		q.change(func() { q.a.keyless = nil })
+		q.exchange(time.Minute)
+		a.wantState(m.ID, chat.StateFailed)
+		must(a.session().Retry(t.Context(), m.ID))
+		q.exchange(time.Minute)
+		q.wantTexts("B", "unseen")
+	})
+}
+
+// A restore takes a file's receipts back. Whether the person had the file must outlast that.
+func TestAFileFollowsAfterARestoreUnlessItWasComplete(t *testing.T) {
+	file := noise(300_000)
+	for _, complete := range []bool{false, true} {
+		today(t, func(t *testing.T, p *pair) {
+			limitLeaves := func(n int) {
+				p.a.change(func() {
+					for _, b := range p.a.blobs {
+						b.limit = n
+					}
+				})
+			}
+			backup := p.b.copyFolder()
+			p.da.sendMap(chat.FileDraft{To: with(p.bob.id)}, file)
+			if !complete {
+				limitLeaves(1)
+			}
+			p.bobFetches()
+			limitLeaves(1)
+			p.b.putBack(backup, true)
+			p.exchange(time.Minute)
+			next := p.anew()
+			limitLeaves(0)
+			p.exchange(time.Minute)
+			if got := len(next.files()) == 1; got == complete {
+				t.Errorf("complete = %v: the next device has the file = %v, want %v", complete, got, !complete)
+			}
+		})
+	}
+}
