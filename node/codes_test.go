@@ -129,6 +129,16 @@ func TestCodeByLink(t *testing.T) {
 	r.must(r.down())
 }
 
+// readLatest marks the last message of each chat as read. Mail that no client has confirmed follows a reset.
+func (r *running) readLatest() {
+	r.t.Helper()
+	var list struct{ Conversations []struct{ Last sentMessage } }
+	r.must(r.do("GET", "/v1/conversations", nil, &list))
+	for _, c := range list.Conversations {
+		r.must(r.do("POST", "/v1/messages/"+c.Last.ID+"/read", nil, new(sentMessage)))
+	}
+}
+
 // TestNewKeyAfterForgottenPassword: nothing happens without consent; then
 // contacts see a later generation, old content stays sealed, new content comes.
 func TestNewKeyAfterForgottenPassword(t *testing.T) {
@@ -138,10 +148,14 @@ func TestNewKeyAfterForgottenPassword(t *testing.T) {
 	carol, err := r.redeem(r.code(carolName).Code, carolPassword, false)
 	r.must(err)
 	carolToken := r.token
-	r.send(alice, "the old secret")
+	old := r.send(alice, "the old secret")
 	r.login(alice, alicePassword)
 	r.await("the old secret")
+	r.readLatest()
 	oldToken := r.token
+	r.token = carolToken
+	r.awaitState(old.ID, "read")
+	r.token = oldToken
 
 	c := r.code(aliceName)
 	if !c.NewKey {
@@ -349,8 +363,10 @@ func TestForgottenFarFromTheAdmin(t *testing.T) {
 	a, b := up(t, h, ca), up(t, away, cb)
 	b.login(bob.User, bobPassword)
 	a.login(alice, alicePassword)
-	a.awaitState(a.send(bob.User, "before").ID, "delivered")
+	before := a.send(bob.User, "before")
 	b.await("before")
+	b.readLatest()
+	a.awaitState(before.ID, "read")
 
 	again := map[string]any{"name": bobName, "again": true, "admin_password": adminPassword, "addrs": []string{"127.0.0.1:9"}}
 	wantCode(t, b.ask("POST", "/v1/network/users", again, nil), "not_admin")
