@@ -703,3 +703,13 @@ func TestGroup(t *testing.T) {
 	st.must(st.Click(`.message.own .state-button`))
 	st.must(st.Wait("how far it has come with each", `['Charlie read', 'Dora on its way'].every((words) => document.querySelector('dialog')?.textContent.includes(words))`))
 }
+
+func TestReaderSeesThatAMessageIsFetchedAgain(t *testing.T) {
+	t.Parallel()
+	var charlie fakeapi.Person
+	st := in(t, PageOptions{}, func(s *fakeapi.Server) { charlie = s.AddUser("Charlie", true, 1) })
+	st.s.Refetching(charlie)
+	st.must(st.WaitText("A message from Charlie could not be opened, and is being fetched again."))
+	st.s.Refetching()
+	st.must(st.Wait("no notice", `!document.body.innerText.includes('fetched again')`))
+}

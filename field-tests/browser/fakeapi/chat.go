@@ -174,3 +174,14 @@ func (p *policy) Policy(context.Context, identity.UserID) (api.Policy, error) {
 	}
 	return out, nil
 }
+
+// Refetching reports that a message of a person could not be opened, and was requested again.
+// Without a person, it reports that the message has arrived.
+func (s *Server) Refetching(from ...Person) {
+	s.editUser(chat.UpdateArchive, func(u *apitest.UserState) {
+		u.Refused = nil
+		for _, p := range from {
+			u.Refused = append(u.Refused, chat.Refused{Code: chat.RefusedRefetching, Count: 1, From: []chat.Person{s.person(p)}})
+		}
+	})
+}
