@@ -229,6 +229,7 @@ func (cf *confirmations) noteReceipt(r *history.Record, d *history.DeviceRecord,
 		d.Read = d.Read || r.Burn > 0 || cf.Cfg.Policies.Policy(cf.User).NoReadReceipts == ""
 	case content.TypeComplete:
 		d.File = true
+		d.HadFile = d.HadFile || d.Lost // the receipt may be from before the loss
 	}
 }
 

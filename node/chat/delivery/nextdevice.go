@@ -198,7 +198,8 @@ func (nd *nextDevices) consent(ctx context.Context, r *history.Record) error {
 		}
 		// A group's message leaves out a member without prekeys, and nothing goes unasked to a key
 		// that replaces a verified one. So the message stays among the failures.
-		if d.AwaitsConsent && r.Kind != identity.Direct && nd.outbox.people.Outgrown(u) && !nd.canReachNewDevice(u, entries[u]) {
+		if !d.ID.IsZero() && r.Kind != identity.Direct && nd.outbox.people.Outgrown(u) && !nd.canReachNewDevice(u, entries[u]) {
+			r.Devices[i].AwaitsConsent = true
 			early = true
 			continue
 		}
