@@ -71,6 +71,30 @@ func (a *archiveInbox) SharedSecret(node identity.NodeID) ([32]byte, error) {
 	return nodekey.Shared(a.key, node.PublicKey())
 }
 
+// UserKey returns the user's public key, or zero unless the session holds the private one.
+func (a *archiveInbox) UserKey() (key identity.PublicKey) {
+	if a.lock() != nil {
+		return key
+	}
+	defer a.mu.Unlock()
+	if a.userKey.IsZero() {
+		return key
+	}
+	return a.userKey.Public()
+}
+
+// UserSecret is SharedSecret for the user's key.
+func (a *archiveInbox) UserSecret(node identity.NodeID) ([32]byte, error) {
+	if err := a.lock(); err != nil {
+		return [32]byte{}, err
+	}
+	defer a.mu.Unlock()
+	if a.userKey.IsZero() {
+		return [32]byte{}, chat.ErrLocked
+	}
+	return nodekey.Shared(a.userKey, node.PublicKey())
+}
+
 func (a *archiveInbox) Open(ctx context.Context, carrier bundle.ID, messages []bundle.Bundle) error {
 	return a.OpenWithKeys(ctx, carrier, messages, nil)
 }

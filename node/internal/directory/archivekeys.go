@@ -5,6 +5,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/offline/policy"
+	"outrider/offline/roster"
 )
 
 // ArchiveKey returns the user key of an archive user, also after its certificate has expired. It
@@ -29,6 +30,19 @@ func (p People) WasArchiveDevice(user identity.UserID, device identity.DeviceID)
 	key, ok := p.ArchiveKey(user)
 	cert, known := p.DeviceCertificate(device)
 	return ok && known && cert.UserID() == user && cert.Issuer == key.ID() && !p.KeyRevoked(cert.Key)
+}
+
+// Understands is Roster.Understands, but skips an archive user's devices without prekeys. They are
+// in no new epoch, and a lost one would make the archive look like one of release 1.
+func (p People) Understands(user identity.UserID, kind uint64) bool {
+	if p.Roster.Understands(user, kind) {
+		return true
+	}
+	if _, archives := p.ArchiveKey(user); !archives {
+		return false
+	}
+	devices := slices.DeleteFunc(p.Roster.Devices(user), func(d roster.Device) bool { return d.Prekey == nil && d.LastResort == nil })
+	return len(devices) > 0 && !slices.ContainsFunc(devices, func(d roster.Device) bool { return !d.Kinds.Has(kind) })
 }
 
 // RefusesWithoutArchive is policy.State.RefusesWithoutArchive for this network.

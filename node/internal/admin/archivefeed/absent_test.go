@@ -57,14 +57,19 @@ func owingOneMessage(t *testing.T, knewDevice bool) *absenceRig {
 	}
 	r.expired = true
 	rand.Read(r.spare[:])
-	err := r.service.KeepWithKey(t.Context(), chat.ArchiveCopy{
-		Message: must(bundle.New(bundle.Header{Version: bundle.Version, Lifetime: time.Hour, Kind: bundle.KindMessage}, []byte("ciphertext"), 0)),
+	r.owe("ciphertext")
+	return r
+}
+
+// owe keeps a message for the absent archive.
+func (r *absenceRig) owe(payload string) {
+	err := r.service.KeepWithKey(r.t.Context(), chat.ArchiveCopy{
+		Message: must(bundle.New(bundle.Header{Version: bundle.Version, Lifetime: time.Hour, Kind: bundle.KindMessage}, []byte(payload), 0)),
 		Absent:  []identity.UserID{r.device.User}, Key: &r.spare, Describe: func() ([]byte, error) { return []byte(members), nil },
 	})
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	return r
 }
 
 func TestOnlyTheArchiveOpensAKeptKey(t *testing.T) {
@@ -101,9 +106,17 @@ func TestHowAnOwedCopyTravels(t *testing.T) {
 		}, notes{lists: 1}},
 		{"back", true, returns, notes{lists: 1, underPrekey: 1}},
 		{"back on another device", true, moves, notes{lists: 1, underPrekey: 1}},
-		{"never met", false, func(*absenceRig) {}, notes{}},
+		{"never met", false, func(*absenceRig) {}, notes{lists: 1, longLived: 1}},
+		{"never met, policy refuses", false, func(r *absenceRig) { r.refuses = true }, notes{lists: 1}},
 		{"met for the first time", false, returns, notes{lists: 1, underPrekey: 1}},
 		{"device revoked", true, func(r *absenceRig) { r.revoked = r.device.Key }, notes{}},
+		{"written after the device was revoked", true, func(r *absenceRig) { r.revoked = r.device.Key; r.owe("later") }, notes{}},
+		{"asked for before the prekey came, policy refuses", true, func(r *absenceRig) {
+			r.refuses = true
+			r.service.Flush(t.Context())
+			r.streams[r.device.ID].pages[0].Answered = true
+			returns(r)
+		}, notes{lists: 1, underPrekey: 1}},
 		{"user revoked", true, func(r *absenceRig) { r.revoked = r.userKey }, notes{}},
 		{"new user key", true, func(r *absenceRig) { moves(r); r.userKey = must(identity.NewPrivateKey()).Public() }, notes{}},
 	} {
@@ -112,8 +125,12 @@ func TestHowAnOwedCopyTravels(t *testing.T) {
 		r.service.Flush(t.Context())
 		r.service.Flush(t.Context()) // a second drive adds nothing
 		var got notes
+		to := r.device.Key
+		if r.expired && !c.knewDevice {
+			to = r.userKey
+		}
 		for _, b := range r.submitted {
-			switch n, err := pairOf(r.d.Key, r.device.Key, r.d.Key.Public(), r.device.Key).toArchive.open(b); {
+			switch n, err := pairOf(r.d.Key, to, r.d.Key.Public(), to).toArchive.open(b); {
 			case err != nil:
 				got.forOthers++
 			case n.List != nil:

@@ -124,7 +124,7 @@ func (rc *receiver) checkList(ctx context.Context, now time.Duration, a *account
 		return false, nil
 	}
 	r := request{List: w.id, Missing: bitmapOf(missing), Unopened: bitmapOf(unopened)}
-	ask, err := w.peer.keys.toNode.seal(note{Request: &r}, rc.d.MaxLife)
+	ask, err := w.keys.toNode.seal(note{Request: &r}, rc.d.MaxLife)
 	if err != nil {
 		return false, err
 	}

@@ -19,6 +19,7 @@ const (
 	requested selection = iota // those that the archive asks for, unless a copy still travels
 	unsent                     // those that were never copied
 	purged                     // those of unsent that cannot reach the archive in their own bundles
+	withheld                   // those of unsent that may have waited for a prekey when the archive asked
 )
 
 // cborHead is the most bytes that precede a byte string in a note.
@@ -86,6 +87,8 @@ func (c *copier) due(r entryRecord, last, original bundle.ID) bool {
 	switch {
 	case c.which == requested:
 		return !c.mailbox.holds(last)
+	case c.which == withheld && !r.Absent:
+		return false
 	case c.which == purged && !r.Absent && c.mailbox.holds(original):
 		return false
 	}

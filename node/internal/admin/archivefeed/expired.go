@@ -16,16 +16,21 @@ func joinNewest(limit int, runs []compliance.Run, more ...compliance.Run) []comp
 	return runs[max(0, len(runs)-limit):]
 }
 
-// noteOutcome updates a stream's expired messages for a page that is about to be deleted.
-func (sn *sender) noteOutcome(ctx context.Context, s *stream, pg *page) error {
+// listOf returns a page's list, or nil if its record is damaged.
+func (s *stream) listOf(pg *page) *list {
 	b, err := bundle.Parse(pg.List)
 	if err != nil {
-		return nil // the archive still sees that numbers are missing
+		return nil
 	}
 	n, _ := s.keys.toArchive.open(b)
-	switch l := n.List; {
+	return n.List
+}
+
+// noteOutcome updates a stream's expired messages for a page that is about to be deleted.
+func (sn *sender) noteOutcome(ctx context.Context, s *stream, pg *page) error {
+	switch l := s.listOf(pg); {
 	case l == nil:
-		return nil
+		return nil // the archive still sees that numbers are missing
 	case pg.confirmed:
 		return sn.ledger.forgetExpired(ctx, s, l.Expired)
 	case pg.Count == 0:

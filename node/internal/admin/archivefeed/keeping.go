@@ -36,6 +36,14 @@ func (l *ledger) keep(ctx context.Context, c chat.ArchiveCopy) error {
 			}
 		}
 	}
+	for id, s := range l.streams {
+		leftOut := served[s.user] && !slices.Contains(c.Devices, id) // as a device that is newer than the epoch
+		if leftOut && c.Key != nil && l.servesDevice(s) {
+			if err := l.keepIn(ctx, s, s.record.UserKey, c); err != nil {
+				return err
+			}
+		}
+	}
 	for _, user := range c.Absent {
 		if served[user] {
 			continue
@@ -63,21 +71,29 @@ func (l *ledger) keepIn(ctx context.Context, s *stream, to identity.PublicKey, c
 			return err
 		}
 	}
-	if c.Key != nil {
-		r.Key, err = encryptTo(to, c.Key[:])
-		if err != nil {
-			return err
-		}
+	r.Key, r.Description, err = l.encryptSpare(ctx, s, to, c)
+	if err == nil && !r.AnyDevice && s.record.UserKey != (identity.PublicKey{}) {
+		r.UserSpare, r.UserDescription, err = l.encryptSpare(ctx, s, s.record.UserKey, c)
 	}
-	if c.Key == nil || c.Describe == nil {
-		return l.add(ctx, s, c.Message.ID(), r)
-	}
-	keyID, epoch := to.ID(), c.Key.Epoch()
-	r.Description = slices.Concat(keyID[:], epoch[:])
-	if err := l.keepDescription(ctx, s, to, prefixDescription+string(r.Description), c.Describe); err != nil {
+	if err != nil {
 		return err
 	}
 	return l.add(ctx, s, c.Message.ID(), r)
+}
+
+// encryptSpare returns a copy's spare key for a key of the archive, and the name under which it
+// has stored the description. Each is nil if the copy has none. The lock is held.
+func (l *ledger) encryptSpare(ctx context.Context, s *stream, to identity.PublicKey, c chat.ArchiveCopy) (spare, description []byte, err error) {
+	if c.Key == nil {
+		return nil, nil, nil
+	}
+	spare, err = encryptTo(to, c.Key[:])
+	if err != nil || c.Describe == nil {
+		return spare, nil, err
+	}
+	keyID, epoch := to.ID(), c.Key.Epoch()
+	description = slices.Concat(keyID[:], epoch[:])
+	return spare, description, l.keepDescription(ctx, s, to, prefixDescription+string(description), c.Describe)
 }
 
 func encryptTo(key identity.PublicKey, plain []byte) ([]byte, error) {

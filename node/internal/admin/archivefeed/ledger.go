@@ -91,7 +91,7 @@ func (l *ledger) load() error {
 				return err
 			}
 			if ok {
-				s.unlisted = append(s.unlisted, entry{number, b.ID(), len(r.Bundle) + len(r.Key), r.At})
+				s.unlisted = append(s.unlisted, entry{number, b.ID(), r.size(), r.At})
 			}
 		}
 	}
@@ -146,6 +146,11 @@ func (l *ledger) start(ctx context.Context, d chat.Device) error {
 	r.From = l.d.Agent.Elapsed()
 	r.Stopped = false
 	r.UserKey, _ = l.d.People.ArchiveKey(d.User)
+	if missedMessages := l.streams[d.ID] == nil || s.record.Stopped; missedMessages && !r.toUserKey() {
+		if err := l.addHeir(ctx, s); err != nil {
+			return err
+		}
+	}
 	if err := l.write(ctx, s, r); err != nil {
 		return err
 	}
@@ -192,7 +197,7 @@ func (l *ledger) add(ctx context.Context, s *stream, id bundle.ID, r entryRecord
 	if err := l.stage(ctx, s, next, ops...); err != nil {
 		return err
 	}
-	s.unlisted = append(s.unlisted, entry{number, id, len(r.Bundle) + len(r.Key), r.At})
+	s.unlisted = append(s.unlisted, entry{number, id, r.size(), r.At})
 	return nil
 }
 
@@ -243,20 +248,20 @@ func (l *ledger) follow(ctx context.Context) error {
 	return nil
 }
 
-// all lists the stopped streams first. They must hand over their messages before a successor
-// makes a list of the same period.
+// all lists first the streams that may have messages to hand over. They must do so before a
+// successor makes a list of the same period.
 func (l *ledger) all() []*stream {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var stopped, others []*stream
+	var first, others []*stream
 	for _, s := range l.streams {
-		if s.record.Stopped {
-			stopped = append(stopped, s)
+		if s.record.Stopped || len(s.record.Heirs) > 0 {
+			first = append(first, s)
 		} else {
 			others = append(others, s)
 		}
 	}
-	return append(stopped, others...)
+	return append(first, others...)
 }
 
 // A backlog describes the messages of a stream that are on no list.

@@ -39,7 +39,8 @@ type account struct {
 	peers map[identity.NodeID]*peer
 	byTag map[identity.Tag]*peer
 
-	inbox   Inbox // nil while the user is locked; the rest is then empty
+	inbox   Inbox              // nil while the user is locked; the rest is then empty
+	userKey identity.PublicKey // the inbox's, at the last tick
 	waiting map[bundle.ID]*waitingNote
 	skipped bool // notes did not fit into waiting
 	arrival uint64
@@ -49,17 +50,44 @@ type account struct {
 // A peer is a node that may send lists.
 type peer struct {
 	peerRecord
-	node identity.NodeID
-	keys *pair // nil while the user is locked
+	node     identity.NodeID
+	keys     *pair // nil while the user is locked
+	userKeys *pair // of the stream to the user's key; nil while the session lacks that key
 
 	provenAt time.Time        // when Runs last grew, or the node started
 	written  []compliance.Run // Runs, as far as the archiver has written their messages
+}
+
+// deriveKeys computes the missing keys and their tags. It fails only if the user is locked, or
+// the node's key is no point.
+func (p *peer) deriveKeys(a *account) {
+	if p.keys == nil {
+		if shared, err := a.inbox.SharedSecret(p.node); err == nil {
+			p.keys = new(newPair(shared, p.node, a.inbox.Device()))
+			p.Tag = p.keys.toArchive.tag
+		}
+	}
+	if p.userKeys == nil && a.userKey != (identity.PublicKey{}) {
+		if shared, err := a.inbox.UserSecret(p.node); err == nil {
+			p.userKeys = new(newPair(shared, p.node, a.userKey))
+			p.UserTag = p.userKeys.toArchive.tag
+		}
+	}
+}
+
+// keysOf returns the keys for one of the peer's tags, or nil.
+func (p *peer) keysOf(tag identity.Tag) *pair {
+	if tag == p.UserTag {
+		return p.userKeys
+	}
+	return p.keys
 }
 
 // A waitingNote is a list with absent messages, or copies that cannot be opened yet. The agent holds its bundle.
 type waitingNote struct {
 	id      bundle.ID
 	peer    *peer
+	keys    *pair
 	arrival uint64 // orders them
 	since   time.Duration
 	due     time.Duration
@@ -117,8 +145,11 @@ func (rc *receiver) load() error {
 			return
 		}
 		a, p := rc.account(identity.UserID(key)), &peer{peerRecord: r, node: identity.NodeID(key[userSize:]), provenAt: rc.d.Now()}
-		a.peers[p.node], a.byTag[p.Tag] = p, p
-		tags = append(tags, p.Tag)
+		a.peers[p.node] = p
+		for _, tag := range p.tags() {
+			a.byTag[tag] = p
+			tags = append(tags, tag)
+		}
 	})
 	if err != nil {
 		rc.accounts = nil
@@ -135,11 +166,14 @@ func (rc *receiver) follow(ctx context.Context, now time.Duration, a *account, c
 	if inbox != a.inbox {
 		a.inbox, a.waiting = inbox, map[bundle.ID]*waitingNote{}
 		for _, p := range a.peers {
-			p.keys = nil
+			p.keys, p.userKeys = nil, nil
 		}
 	}
 	if inbox == nil {
 		return nil
+	}
+	if key := inbox.UserKey(); key != a.userKey { // a further login has brought it
+		a.userKey, loggedIn = key, true
 	}
 	again := loggedIn || a.skipped && len(a.waiting) < maxArrived/2
 	var err error
@@ -180,13 +214,9 @@ func (rc *receiver) updatePeers(ctx context.Context, now time.Duration, a *accou
 	var ops []chat.Op
 	var add, remove []identity.Tag
 	for id, p := range a.peers {
-		tag, gone := p.Tag, p.Gone
-		if p.keys == nil {
-			if shared, err := a.inbox.SharedSecret(id); err == nil { // else the user is locked, or the node's key is no point
-				p.keys = new(newPair(shared, id, a.inbox.Device()))
-				p.Tag = p.keys.toArchive.tag
-			}
-		}
+		before, gone := p.tags(), p.Gone
+		p.deriveKeys(a)
+		after := p.tags()
 		if valid[id] {
 			p.Gone = 0
 		} else {
@@ -195,17 +225,22 @@ func (rc *receiver) updatePeers(ctx context.Context, now time.Duration, a *accou
 		switch {
 		case p.Gone > 0 && now-p.Gone > 2*rc.d.MaxLife:
 			delete(a.peers, id)
-			delete(a.byTag, tag)
 			ops = append(ops, del(peerKey(a.user, id)))
-			remove = append(remove, tag)
-		case p.Tag != tag:
-			delete(a.byTag, tag)
-			a.byTag[p.Tag] = p
-			add = append(add, p.Tag)
-			remove = append(remove, tag)
-			fallthrough
-		case p.Gone != gone:
+			after = nil
+		case p.Gone != gone || !slices.Equal(before, after):
 			ops = append(ops, put(peerKey(a.user, id), p.peerRecord))
+		}
+		for _, tag := range before {
+			if !slices.Contains(after, tag) {
+				delete(a.byTag, tag)
+				remove = append(remove, tag)
+			}
+		}
+		for _, tag := range after {
+			if !slices.Contains(before, tag) {
+				a.byTag[tag] = p
+				add = append(add, tag)
+			}
 		}
 	}
 	rc.mailbox.watch(add, remove)
@@ -217,12 +252,12 @@ func (a *account) take(now time.Duration, arrived []mesh.Arrived) {
 	for _, ev := range arrived {
 		p := a.byTag[ev.Tag]
 		switch {
-		case p == nil || p.keys == nil || a.waiting[ev.ID] != nil:
+		case p == nil || p.keysOf(ev.Tag) == nil || a.waiting[ev.ID] != nil:
 		case len(a.waiting) >= maxArrived:
 			a.skipped = true
 		default:
 			a.arrival++
-			a.waiting[ev.ID] = &waitingNote{id: ev.ID, peer: p, arrival: a.arrival, since: now, due: now}
+			a.waiting[ev.ID] = &waitingNote{id: ev.ID, peer: p, keys: p.keysOf(ev.Tag), arrival: a.arrival, since: now, due: now}
 		}
 	}
 }
@@ -253,7 +288,7 @@ func (rc *receiver) answerDue(ctx context.Context, now time.Duration, a *account
 
 // answer handles one note, and reports whether nothing is left to do for it.
 func (rc *receiver) answer(ctx context.Context, now time.Duration, a *account, w *waitingNote) (done bool, err error) {
-	from := w.peer.keys.toArchive
+	from := w.keys.toArchive
 	b, n, ok, err := rc.mailbox.read(ctx, from, w.id)
 	switch {
 	case !ok:

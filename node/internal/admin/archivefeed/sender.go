@@ -67,7 +67,7 @@ func (sn *sender) tick(ctx context.Context, now time.Duration, changed bool, arr
 	}
 	failures := sn.ledger.sweepDescriptions(ctx, now)
 	for _, s := range sn.ledger.all() {
-		failures = cmp.Or(failures, sn.serve(ctx, now, s, changed, arrived, confirmed))
+		failures = cmp.Or(failures, sn.serve(ctx, now, s, arrived, confirmed))
 	}
 	return failures
 }
@@ -90,8 +90,12 @@ func (sn *sender) flush(ctx context.Context, now time.Duration) error {
 		}
 		for _, pg := range s.pages {
 			err := sn.send(ctx, now, s, pg, r, p)
-			if err == nil && !pg.Answered && !pg.confirmed {
-				err = sn.sendCopies(ctx, now, s, pg, r, unsent)
+			which := unsent
+			if pg.Answered {
+				which = withheld
+			}
+			if err == nil && !pg.confirmed {
+				err = sn.sendCopies(ctx, now, s, pg, r, which)
 			}
 			if err != nil {
 				return err
@@ -101,15 +105,13 @@ func (sn *sender) flush(ctx context.Context, now time.Duration) error {
 	return nil
 }
 
-func (sn *sender) serve(ctx context.Context, now time.Duration, s *stream, changed bool, arrived []mesh.Arrived, confirmed []bundle.ID) error {
+func (sn *sender) serve(ctx context.Context, now time.Duration, s *stream, arrived []mesh.Arrived, confirmed []bundle.ID) error {
 	if err := sn.load(s); err != nil {
 		return err
 	}
 	failure := sn.takeRequests(ctx, now, s, arrived)
 	failure = cmp.Or(failure, sn.closeFinished(ctx, now, s, confirmed))
-	if changed || s.expiredUnlisted {
-		failure = cmp.Or(failure, sn.handOver(ctx, now, s))
-	}
+	failure = cmp.Or(failure, sn.handOver(ctx, now, s))
 	r, reachable := sn.route(s)
 	p := sn.pace(r)
 	for failure == nil && s.listDue(now, sn.ledger.backlog(s), p) && (reachable || sn.ledger.backlog(s).count > 0) {
@@ -166,12 +168,14 @@ func (sn *sender) route(s *stream) (route, bool) {
 	}
 	devices := sn.d.People.Devices(s.user)
 	if !hasPrekeys(devices) {
-		record := sn.ledger.recordOf(s)
-		return route{}, record.Key != record.UserKey && sn.ledger.trusted(record)
+		return route{}, sn.ledger.sendsInAbsence(s)
 	}
 	i := slices.IndexFunc(devices, func(d chat.Device) bool { return d.ID == s.device })
 	if i < 0 || !sn.d.People.Understands(s.user, uint64(content.KindArchiveFeed)) {
 		return route{}, false
+	}
+	if len(devices[i].Prekeys) == 0 {
+		return route{}, false // another device has some, so this one is lost, or its prekeys are on their way
 	}
 	r := route{packetRadio: devices[i].PacketRadio, prekeys: devices[i].Prekeys}
 	for _, p := range r.prekeys {

@@ -60,6 +60,10 @@ type People interface {
 type Inbox interface {
 	chat.ArchiveInbox
 	chat.SpareInbox
+	// UserKey and UserSecret are Device and SharedSecret for the user's key. It is zero until the
+	// user logs in as an archive user.
+	UserKey() identity.PublicKey
+	UserSecret(node identity.NodeID) ([32]byte, error)
 }
 
 // Deps are what a Service needs of its node.

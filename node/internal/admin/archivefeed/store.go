@@ -36,11 +36,15 @@ type streamRecord struct {
 	Next    uint32             `cbor:"7,keyasint,omitempty"` // of the next message
 	Stopped bool               `cbor:"8,keyasint,omitempty"` // the device does not archive now, so messages are not numbered
 
-	// UserKey has certified the device. It equals Key in a stream that only collects messages
+	// UserKey has certified the device. It equals Key in a stream to the user's key, which runs
 	// until a device of an absent archive user is known.
 	UserKey identity.PublicKey `cbor:"9,keyasint,omitzero"`
 	Expired []compliance.Run   `cbor:"10,keyasint,omitempty"` // given up, and the archive has not confirmed that it knows
+
+	Heirs []identity.DeviceID `cbor:"11,keyasint,omitempty"` // the user's later streams that still lack this one's messages
 }
+
+func (r streamRecord) toUserKey() bool { return r.Key == r.UserKey }
 
 // An entryRecord is a message that the archive has not confirmed.
 type entryRecord struct {
@@ -53,6 +57,23 @@ type entryRecord struct {
 	Description []byte `cbor:"6,keyasint,omitempty"` // names its descriptionRecord
 	Absent      bool   `cbor:"7,keyasint,omitempty"` // the archive was absent, so it may lack the epoch's secret
 	AnyDevice   bool   `cbor:"8,keyasint,omitempty"` // Key is encrypted to the user's key, not the device's
+
+	// Unless AnyDevice is set, these are Key and Description for the user's key, in case the device is lost.
+	UserSpare       []byte `cbor:"9,keyasint,omitempty"`
+	UserDescription []byte `cbor:"10,keyasint,omitempty"`
+}
+
+// size is what the entry adds to pageRecord.Bytes.
+func (r entryRecord) size() int { return len(r.Bundle) + len(r.Key) + len(r.UserSpare) }
+
+// forAnotherDevice returns the entry for a device that is not in its epoch, or false if that could not open it.
+func (r entryRecord) forAnotherDevice() (entryRecord, bool) {
+	if !r.AnyDevice {
+		r.Key, r.Description = r.UserSpare, r.UserDescription
+		r.UserSpare, r.UserDescription = nil, nil
+	}
+	r.Absent, r.AnyDevice = true, true
+	return r, r.Key != nil
 }
 
 // A descriptionRecord is the description of an epoch, encrypted to the archive.
@@ -91,6 +112,12 @@ type peerRecord struct {
 	Gone time.Duration    `cbor:"3,keyasint,omitempty"` // since when the node sends no lists, for want of a certificate or a policy
 
 	Expired []compliance.Run `cbor:"4,keyasint,omitempty"` // messages whose copies the node has given up
+	UserTag identity.Tag     `cbor:"5,keyasint,omitzero"`  // Tag of the node's stream to the user's key
+}
+
+// tags returns the tags that are known.
+func (r peerRecord) tags() []identity.Tag {
+	return slices.DeleteFunc([]identity.Tag{r.Tag, r.UserTag}, func(t identity.Tag) bool { return t == identity.Tag{} })
 }
 
 func streamKey(d identity.DeviceID) string { return prefixStream + string(d[:]) }
