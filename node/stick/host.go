@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 
 	"outrider/mesh/cla"
@@ -11,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/clocks"
+	"outrider/node/internal/base/sleep"
 	"outrider/offline/roster"
 )
 
@@ -21,7 +23,7 @@ type Host struct {
 	Roster  *roster.Roster
 	Clock   *clocks.Clock
 	Serve   func(context.Context, cla.Link) // runs the mesh protocol until the link ends
-	Prepare func(context.Context)           // submits, before a sync, the bundles that were put off; may be nil
+	Prepare func(context.Context)           // submits, for a sync, the bundles that were put off; may be nil
 
 	active atomic.Int32
 	last   atomic.Pointer[wire.HealthCarry]
@@ -53,6 +55,31 @@ func (h *Host) Carry(ctx context.Context, conn net.Conn, medium identity.NodeID)
 	defer h.active.Add(-1)
 	h.Serve(ctx, link)
 	return nil
+}
+
+// keepPrepared calls Prepare now, and after changes of the roster until stop is called. Bundles
+// that wait for keys thus leave with the drive that brings those keys.
+func (h *Host) keepPrepared(ctx context.Context) (stop func()) {
+	changed := h.Roster.Changed()
+	h.Prepare(ctx)
+	done := make(chan struct{})
+	var following sync.WaitGroup
+	following.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-changed:
+			}
+			sleep.For(ctx, syncPollInterval) // keys come in bursts
+			changed = h.Roster.Changed()
+			h.Prepare(context.WithoutCancel(ctx)) // the end of the sync is no failure
+		}
+	})
+	return func() {
+		close(done)
+		following.Wait()
+	}
 }
 
 // Carried stores the result of a sync for the health report, until the next sync or restart.

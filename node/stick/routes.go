@@ -144,7 +144,8 @@ func (c carryRoutes) carry(w http.ResponseWriter, r *httpd.Request) error {
 		return httpd.Fail(http.StatusBadRequest, "bad_medium", "Outrider-Medium is not a valid USB drive id", "")
 	}
 	if h, ok := c.Carrier.(*Host); ok && h.Prepare != nil {
-		h.Prepare(r.Context()) // before the upgrade, because the drive ends a sync that is idle
+		stop := h.keepPrepared(r.Context()) // before the upgrade, because the drive ends a sync that is idle
+		defer stop()
 	}
 	rc := http.NewResponseController(w)
 	conn, buf, err := rc.Hijack()
