@@ -38,6 +38,11 @@ func TestNewKeysOfTheArchiveUserGetNothing(t *testing.T) {
 	m := r.send(carol, "for carol and the archive")
 	r.awaitState(m.ID, "waiting-for-keys")
 	r.awaitArchiveKeys(false)
+	var waiting wire.Message
+	r.must(r.ask("GET", "/v1/messages/"+m.ID, nil, &waiting))
+	if got, want := waiting.ReasonCode, "archive_key_changed"; got != want {
+		t.Errorf("reason = %q, want %q", got, want)
+	}
 
 	name()
 	r.awaitState(m.ID, "delivered")

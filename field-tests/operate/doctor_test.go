@@ -275,7 +275,7 @@ var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-un
 	"files-wait-disk", "files-wait-limit", "files-wait-elsewhere", "file-failed", // their warnings: node/filewaits_test.go
 	"storage-lock-missing",        // field-tests/capture TestPolicyRequiresALock
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
-	"archive-absent", "archive-stops", "archive-refuses", // node/doctor/archive_test.go
+	"archive-absent", "archive-stops", "archive-stops-elsewhere", "archive-refuses", // node/doctor/archive_test.go
 	"archive-unpinned", "archive-ignored", "audience-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 
 func TestA20EveryFaultIsNamedWithItsCure(t *testing.T) {

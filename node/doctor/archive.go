@@ -40,6 +40,11 @@ type Archive struct {
 
 // checkArchive checks the archive of each archive user that the policies name.
 func checkArchive(_ context.Context, e Env) (out []Finding) {
+	for _, w := range e.Running.Warnings {
+		if w.Code == "archive_stops_elsewhere" {
+			out = append(out, found("archive-stops-elsewhere", "users", w.Name))
+		}
+	}
 	for _, a := range e.Running.Archives {
 		switch {
 		case a.Refuses:

@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"outrider/node/api/wire"
 	"outrider/offline/compliance"
 )
 
@@ -91,5 +93,12 @@ func TestK08Archive(t *testing.T) {
 func TestK08ArchiveFull(t *testing.T) {
 	if got := checkArchiveDir("/proc", nil); len(got) != 1 || got[0].ID != "archive-full" {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestUsersOutOfContactWithTheArchiveAreNamed(t *testing.T) {
+	got := checkArchive(t.Context(), Env{Running: Running{Warnings: []wire.Warning{{Code: "archive_stops_elsewhere", Name: "alice, bob"}}}})
+	if len(got) != 1 || !strings.Contains(got[0].Sentence, "alice, bob") {
+		t.Errorf("findings = %+v, want one that names alice and bob", got)
 	}
 }

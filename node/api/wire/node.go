@@ -54,7 +54,7 @@ type Warning struct {
 	Message string `json:"message"`
 	Hint    string `json:"hint"`
 	Bytes   uint64 `json:"bytes,omitempty"` // the space that is lacking
-	Name    string `json:"name,omitempty"`  // the user on whose node it is lacking
+	Name    string `json:"name,omitempty"`  // the user on whose node it is lacking, or the users who are out of contact
 	Note    bool   `json:"note,omitempty"`  // a normal state without NTP or GPS, which needs no action
 }
 

@@ -269,4 +269,9 @@ var sayEN = map[string]template{
 	"no_archive_keys_next":      all("The message is sent automatically when a contact brings them."),
 	"archive_revoked":           all("The archive user of this network is revoked."),
 	"archive_revoked_next":      all("Reach an admin by other means. The message is sent once they name another, or none."),
+
+	"archive_key_changed":         all("The archive user has a key that no policy at this node approves."),
+	"archive_key_changed_next":    all("Reach an admin by other means. The message is sent once they name the archive user again."),
+	"partner_archive_absent":      all("The other network is archived, and this node has no current keys of its archive."),
+	"partner_archive_absent_next": all("The message is sent automatically when a contact with that network brings them."),
 }

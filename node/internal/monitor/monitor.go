@@ -82,10 +82,11 @@ type Member struct {
 	agentStatus recent[mesh.Status]
 	turnedAway  recent[[]crowd.Report]
 	ofNetwork   recent[[]string] // warnings
+	silentUsers recent[[]string]
 }
 
 // Status describes the node.
-func (n *Member) Status(context.Context) status.Status {
+func (n *Member) Status(ctx context.Context) status.Status {
 	s := n.Process.about()
 	s.Refused = n.turnedAway.get(n.refused)
 	st := n.status()
@@ -97,6 +98,7 @@ func (n *Member) Status(context.Context) status.Status {
 	}
 	s.Warnings, s.Missing = append(n.warnings(), n.Disk.Warnings()...), n.Disk.Missing()
 	s.LacksDisk, s.LacksQuota, s.RemoteShortages = st.LacksDisk, st.LacksQuota, n.Chat.RemoteShortages()
+	s.OutOfContact = n.silentUsers.get(func() []string { return n.outOfContact(ctx) })
 	for _, r := range s.Radios {
 		if r.Warning != "" && !slices.Contains(s.Warnings, r.Warning) {
 			s.Warnings = append(s.Warnings, r.Warning)

@@ -88,6 +88,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
 		out.Warnings = append(wire.Warned(st.Warnings, st.Missing), spaceWarnings(st, r)...)
+		out.Warnings = append(out.Warnings, archiveWarnings(st, operator)...)
 		out.Channels = st.Channels
 		out.FailingDials = st.FailingDials
 		out.Gateway = gatewayView(banner.Gateway)

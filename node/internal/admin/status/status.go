@@ -43,6 +43,8 @@ type Status struct {
 	// LacksDisk and LacksQuota are the bytes for want of which files wait on this node.
 	LacksDisk, LacksQuota uint64
 	RemoteShortages       []chat.RemoteShortage
+	// OutOfContact names the users whose nodes may soon refuse messages for lack of the archive's keys.
+	OutOfContact []string
 	// Refused is who was turned away at the listeners, each kind apart.
 	Refused []crowd.Report
 

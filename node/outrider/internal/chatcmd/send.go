@@ -247,7 +247,8 @@ func ShowSent(a *cli.App, m wire.Message) {
 	case "underway": // the usual case, whose hint is "nothing to do"
 		a.Printf("  stored on this node; it is delivered automatically\n")
 		return
-	case "unknown_id", "no_keys", "no_archive_keys", "archive_revoked", "archive_absent", "reader_needs_archive", "recipient_frozen", "no_contact": // their hints refer to the reason
+	case "unknown_id", "no_keys", "no_archive_keys", "archive_revoked", "archive_key_changed", "partner_archive_absent",
+		"archive_absent", "reader_needs_archive", "recipient_frozen", "no_contact": // their hints refer to the reason
 		a.Printf("  %s\n", cli.Clean(m.Reason))
 	}
 	if m.Hint != "" {
