@@ -93,7 +93,7 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 	if err := ep.Watch(ctx); err != nil {
 		return s.ID, err
 	}
-	parcels, err := ep.sealStart(s, direct, p)
+	parcels, err := ep.sealStart(ctx, s, direct, p)
 	if err == nil {
 		err = ep.storeParcels(ctx, parcels)
 	}
@@ -109,9 +109,12 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 // sealStart builds the bundles that start a large epoch by carrying its secret. Their delivery
 // is not tracked, because in a large room some member is always away. The repair rule of
 // package delivery finds the devices that miss these bundles.
-func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
+func (ep *Epochs) sealStart(ctx context.Context, s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
 	message := func(e envelope.EpochID, body []byte, p bundle.Precedence) {
 		b, failed := ep.sealControl(e, envelope.TypeStart, body, p, ep.Cfg.MaxTTL)
+		if failed == nil {
+			failed = ep.KeepForArchive(ctx, e, b.Bundle, nil)
+		}
 		if err = errors.Join(err, failed); failed == nil {
 			out = append(out, parcel{b.Bundle.Append(nil), ep.Readers(e)})
 		}

@@ -27,6 +27,7 @@ type fakeFeed struct {
 	messages     []bundle.Bundle
 	keys         map[bundle.ID][]byte
 	descriptions [][]byte
+	keyless      []bundle.ID // offered without a key
 }
 
 func (f *fakeFeed) RefusesWithoutArchive() bool { return f.refuses.Load() }
@@ -40,14 +41,18 @@ func (f *fakeFeed) ArchiveKey(identity.UserID) (identity.PublicKey, bool) {
 }
 
 func (f *fakeFeed) KeepWithKey(_ context.Context, c chat.ArchiveCopy) error {
-	if len(c.Absent) == 0 || c.Key == nil {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(c.Absent) == 0 {
+		return nil
+	}
+	if c.Key == nil {
+		f.keyless = append(f.keyless, c.Message.ID())
 		return nil
 	}
 	encrypt := func(plain []byte) []byte {
 		return must(nodekey.Encrypt(f.archive.user.key.Public().NodeID(), identity.LabelSpareKey.Prefix(), plain))
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	f.messages = append(f.messages, c.Message)
 	f.keys[c.Message.ID()] = encrypt(c.Key[:])
 	if c.Describe != nil {
@@ -247,6 +252,75 @@ func TestTrackerReportsWithoutTheArchive(t *testing.T) {
 		feed.deliver(t)
 		if got := slices.DeleteFunc(dk.queue(t), func(e chat.ArchiveEntry) bool { return e.Location == nil && e.Item == nil }); len(got) != 2 {
 			t.Errorf("archived %+v, want a position and the alarm", got)
+		}
+	})
+}
+
+func TestStartOfALargeEpochKeepsItsSpareKeysInACrash(t *testing.T) {
+	inHut(t, func(t *testing.T, q *squad) {
+		c := q.world.node("headquarters")
+		dk := q.device(q.user("Keeper"), c)
+		c.up()
+		dk.unlock()
+		feed := q.a.feed(dk, q.one("A"))
+		q.b.feed(dk, q.who(ten)...)
+		q.world.change(func() { q.a.keyless, q.b.keyless = dk.user, dk.user })
+		q.nameEverywhere(dk.user)
+		for range 3 { // the secret then goes to them as a message in a direct chat
+			for _, d := range q.who("BC") {
+				q.one("A").text(d.user, "hello")
+			}
+			q.settle()
+		}
+		for step, cut := 1, true; cut; step++ {
+			s := q.one("A").session()
+			locked(t, s, func(s *Session) error {
+				ep := s.parts.Epochs
+				_ = ep.Ring.Refresh(ep.SealedAs(q.in)) // there may be no epoch
+				q.a.change(func() { q.a.crashAt = q.a.steps + step })
+				_, err := ep.EpochFor(t.Context(), q.in, bundle.Routine)
+				cut = err != nil
+				return nil
+			})
+			q.a.restart()
+			q.rest(time.Second)
+		}
+		feed.mu.Lock()
+		defer feed.mu.Unlock()
+		for _, id := range feed.keyless {
+			if feed.keys[id] == nil {
+				t.Errorf("copy %v has no spare key, want one", id)
+			}
+		}
+	})
+}
+
+// onePartner is a federation with one other network.
+type onePartner struct {
+	chat.Partners
+	partner *chat.Partner
+}
+
+func (o onePartner) All() []*chat.Partner { return []*chat.Partner{o.partner} }
+
+func (o onePartner) Of(u identity.UserID) *chat.Partner {
+	if o.partner.Writes(u) || slices.Contains(o.partner.Readers, u) {
+		return o.partner
+	}
+	return nil
+}
+
+func TestASenderLearnsThatAFederatedArchiveIsAbsent(t *testing.T) {
+	archived(t, func(t *testing.T, p *pair, dk *device) {
+		partner := &chat.Partner{Border: identity.NetworkID{1}, Ours: []identity.UserID{p.alice.id}, Theirs: []identity.UserID{p.bob.id}, Readers: []identity.UserID{dk.user.id}}
+		partner.Abroad.Network = identity.NetworkID{2}
+		p.a.partners = onePartner{partner: partner}
+		p.a.hide(dk.user)
+		p.a.feed(dk, p.da)
+		m := p.da.text(p.bob, "x")
+		p.settle()
+		if got, want := must(p.da.session().Why(t.Context(), m.ID)).Summary.Code, "partner_archive_absent"; got != want {
+			t.Errorf("summary = %q, want %q", got, want)
 		}
 	})
 }

@@ -166,6 +166,7 @@ type node struct {
 
 	keeper      chat.ArchiveKeeper // nil unless a test sets it
 	archiveKeys chat.ArchiveKeys
+	partners    chat.Partners
 
 	archive fakeArchive
 	keepers map[identity.Tag]bool     // tags of a compliance reader here
@@ -269,7 +270,7 @@ func (n *node) up() *node {
 	n.svc = New(chat.Config{
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
 		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
-		Policies: rulesOf{n}, Archive: &n.archive, ArchiveKeeper: n.keeper, ArchiveKeys: n.archiveKeys, Groups: n.groups, Emergency: testEmergency,
+		Policies: rulesOf{n}, Archive: &n.archive, ArchiveKeeper: n.keeper, ArchiveKeys: n.archiveKeys, Groups: n.groups, Emergency: testEmergency, Partners: n.partners,
 		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
 		NodeOverIP: func(identity.NodeID) bool { return true },
 		SlowestHop: func([]identity.NodeID) (identity.NodeID, uint64) { return n.id, n.slowestHop.Load() },
