@@ -20,6 +20,7 @@ import (
 // A fakeFeed collects the copies that one node owes to an absent archive.
 type fakeFeed struct {
 	chat.ArchiveKeeper
+	node    *node
 	archive *device
 	refuses atomic.Bool
 
@@ -41,6 +42,9 @@ func (f *fakeFeed) ArchiveKey(identity.UserID) (identity.PublicKey, bool) {
 }
 
 func (f *fakeFeed) KeepWithKey(_ context.Context, c chat.ArchiveCopy) error {
+	if err := f.node.locked(func() error { return nil }); err != nil {
+		return err // the node has crashed
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(c.Absent) == 0 {
@@ -82,7 +86,7 @@ func (f *fakeFeed) deliver(t *testing.T) {
 
 // feed restarts a node with a feed to the archive.
 func (n *node) feed(archive *device, users ...*device) *fakeFeed {
-	f := &fakeFeed{archive: archive, keys: map[bundle.ID][]byte{}}
+	f := &fakeFeed{node: n, archive: archive, keys: map[bundle.ID][]byte{}}
 	n.down()
 	n.keeper, n.archiveKeys = f, f
 	n.up()
@@ -287,6 +291,9 @@ func TestStartOfALargeEpochKeepsItsSpareKeysInACrash(t *testing.T) {
 		}
 		feed.mu.Lock()
 		defer feed.mu.Unlock()
+		if len(feed.keyless) == 0 {
+			t.Error("no start was resumed after a crash, want some")
+		}
 		for _, id := range feed.keyless {
 			if feed.keys[id] == nil {
 				t.Errorf("copy %v has no spare key, want one", id)
