@@ -86,23 +86,41 @@ func (ob *outbox) claimOf(r *history.Record, u identity.UserID, entries []histor
 		return claimServed // a note
 	}
 	re := ob.reachOf(r, u, entries)
-	// Members get the present value of an item or a live position, whatever they had before,
-	// unless their key replaces a verified one.
-	isState := r.Item != nil || r.Live()
-	getsState := isState && (re.sameKey || !ob.people.Outgrown(u))
-	// The sender cannot be asked about content that has no entry in a chat.
-	unlisted := r.Live() || r.Remark()
 	switch {
 	case re.burned:
 		return claimDenied
-	case !re.newDevice, re.had && re.lacking, re.had && getsState, r.Live() && re.oldDevice:
+	case !re.newDevice, re.had && re.lacking, re.had && ob.mayRepeatState(r, u, re), r.Live() && re.oldDevice:
 		return claimServed
 	case re.had:
 		return claimDenied
 	case r.Type == chat.TypeEdit:
 		return ob.claimOfEdit(r, u, re)
-	case re.encrypted && !unlisted:
+	case re.encrypted && !r.Live() && !r.Remark():
 		return ob.claimOfMessage(r, u, re)
+	}
+	return ob.claimWithoutAsking(r, u, re)
+}
+
+// mayRepeatState reports whether a person's new device may read an item or a live position that
+// they have had, when it is encrypted for somebody else.
+func (ob *outbox) mayRepeatState(r *history.Record, u identity.UserID, re reach) bool {
+	if r.Item == nil && !r.Live() {
+		return false
+	}
+	// A new key gets saved files and the next position anyway. An item for a new member goes to the
+	// whole room, because leaving somebody out would cost each author an epoch.
+	forAll := r.Saved() || r.Live() || r.Partial()
+	return re.sameKey || (forAll && !ob.people.Outgrown(u))
+}
+
+// claimWithoutAsking judges a new device where the sender is not asked: the content has no entry
+// in a chat, or was never encrypted for the person.
+func (ob *outbox) claimWithoutAsking(r *history.Record, u identity.UserID, re reach) claim {
+	// Like a new member, a new key gets the present value of what is still on its way.
+	stateUnderway := (r.Item != nil || r.Live()) && !re.stored
+	switch {
+	case re.encrypted && !re.sameKey && !stateUnderway && ob.claimOfMessage(r, u, re).barred():
+		return claimDenied
 	case !ob.people.Outgrown(u):
 		return claimOwed
 	case re.sameKey, !re.encrypted:

@@ -193,8 +193,7 @@ func TestNoEditDisclosesAMessageThatThePersonHad(t *testing.T) {
 func (q *squad) resetVerifiedB() {
 	q.bob, q.db = q.one("B").user, q.one("B")
 	must(q.one("A").session().Trust(q.t.Context(), q.bob.id, chat.Fingerprint(q.bob.id, q.bob.key.Public()), true))
-	q.all[1] = q.anew()
-	q.nodes = append(q.nodes, q.one("C").node)
+	q.resetB()
 }
 
 func TestNoRepairGivesAnItemToAKeyThatReplacesAVerifiedOne(t *testing.T) {
@@ -255,6 +254,49 @@ func TestAFileFollowsAfterARestoreUnlessItWasComplete(t *testing.T) {
 			p.exchange(time.Minute)
 			if got := len(next.files()) == 1; got == complete {
 				t.Errorf("complete = %v: the next device has the file = %v, want %v", complete, got, !complete)
+			}
+		})
+	}
+}
+
+// resetB gives B a new key on a new node.
+func (q *squad) resetB() {
+	q.bob, q.db = q.one("B").user, q.one("B")
+	q.all[1] = q.anew()
+	for _, d := range q.all[2:] {
+		q.nodes = append(q.nodes, d.node)
+	}
+}
+
+func TestUnlistedContentIsWithheldWhereTheSenderWouldBeAsked(t *testing.T) {
+	for hardened, want := range map[bool]string{false: "help=911:A underway=ford:A", true: "underway=ford:A"} {
+		group(t, 3, "BC", func(t *testing.T, q *squad) {
+			a := q.one("A")
+			q.a.rule(a.user, chat.Policy{Hardened: hardened})
+			a.putItem(q.in, "had", "bridge")
+			must(a.tryItem(chat.ItemDraft{To: q.in, Key: "help", Body: []byte("911"), Personal: true}))
+			q.among("AB")
+			a.putItem(q.in, "underway", "ford")
+			q.a.drop(func(bundle.Header) bool { return true })
+			q.resetB()
+			q.exchange(3 * time.Minute)
+			q.wantItems("C", "had=bridge:A help=911:A underway=ford:A")
+			q.wantItems("B", want)
+		})
+	}
+}
+
+func TestAHardenedNetworkGivesANewKeyNoReaction(t *testing.T) {
+	for hardened, want := range map[bool]int{false: 1, true: 0} {
+		scene(t, func(t *testing.T, p *pair) {
+			p.a.rule(p.alice, chat.Policy{Hardened: hardened})
+			m := p.da.text(p.bob, "at six")
+			p.bobFetches()
+			must(p.da.talk().React(t.Context(), m.ID, "+1"))
+			next := p.anew()
+			p.exchange(time.Minute)
+			if got := len(next.rows()); got != want {
+				t.Errorf("hardened = %v: the new key has %d rows, want %d", hardened, got, want)
 			}
 		})
 	}
