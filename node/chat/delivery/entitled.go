@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"slices"
 
 	"outrider/mesh/identity"
@@ -49,7 +50,8 @@ type reach struct {
 	stored    bool // on some device, now or before it lost data
 	had       bool // by the person
 	burned    bool
-	marked    bool // the sender has been asked
+	marked    bool               // the sender has been asked
+	agreed    identity.PublicKey // the key to which the sender has agreed, until it is encrypted for that
 
 	oldDevice bool // a device for which it was encrypted is still valid
 	lacking   bool // such a device does not have it
@@ -66,6 +68,7 @@ func (ob *outbox) reachOf(r *history.Record, u identity.UserID, entries []histor
 		re.stored = re.stored || d.Got || d.Lost
 		re.had = re.had || r.ReachedPerson(d)
 		re.burned = re.burned || r.BurnedOn(d.ID)
+		re.agreed = cmp.Or(re.agreed, d.AgreedKey)
 		re.marked = re.marked || d.AwaitsConsent
 		re.sameKey = re.sameKey || ob.epochs.Standing.WasUnder(d.ID, user.Key)
 		if slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID }) {
@@ -93,12 +96,22 @@ func (ob *outbox) claimOf(r *history.Record, u identity.UserID, entries []histor
 		return claimServed
 	case re.had:
 		return claimDenied
+	case re.agreed != identity.PublicKey{}:
+		return ob.claimAfterConsent(u, re)
 	case r.Type == chat.TypeEdit:
 		return ob.claimOfEdit(r, u, re)
 	case re.encrypted && !r.Live() && !r.Remark():
 		return ob.claimOfMessage(r, u, re)
 	}
 	return ob.claimWithoutAsking(r, u, re)
+}
+
+// claimAfterConsent asks the sender again if the person's key has changed once more.
+func (ob *outbox) claimAfterConsent(u identity.UserID, re reach) claim {
+	if user, _ := ob.Cfg.Roster.User(u); user.Key != re.agreed {
+		return claimConsent
+	}
+	return claimOwed
 }
 
 // mayRepeatState reports whether a person's new device may read an item or a live position that

@@ -189,25 +189,14 @@ func (nd *nextDevices) consent(ctx context.Context, r *history.Record) error {
 		return err
 	}
 	entries := entriesByRecipient(r)
-	agreed, early := false, false
 	for i, d := range r.Devices {
 		u := recipientOf(r, d)
 		waits := d.AwaitsConsent || r.Fail == history.FailKeyChanged
 		if !waits || d.Own || slices.ContainsFunc(entries[u], r.ReachedPerson) {
 			continue
 		}
-		// A group's message leaves out a member without prekeys, and nothing goes unasked to a key
-		// that replaces a verified one. So the message stays among the failures.
-		if !d.ID.IsZero() && r.Kind != identity.Direct && nd.outbox.people.Outgrown(u) && !nd.canReachNewDevice(u, entries[u]) {
-			r.Devices[i].AwaitsConsent = true
-			early = true
-			continue
-		}
-		r.Devices[i] = history.DeviceRecord{User: d.User} // as if it had never been encrypted for them
-		agreed = true
-	}
-	if early && !agreed {
-		return nil
+		user, _ := nd.Cfg.Roster.User(u)
+		r.Devices[i] = history.DeviceRecord{User: d.User, AgreedKey: user.Key} // its prekeys may come later
 	}
 	send := nd.outbox.reseal
 	if r.Sealed == nil {

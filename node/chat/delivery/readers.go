@@ -40,7 +40,8 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 			_, outside := earlier[d.ID]
 			evidence := r.ReachedPerson(d) && r.Item == nil
 			replaced := sealedFor[u] && !evidence
-			return d.ID.IsZero() || !outside || replaced
+			empty := d.ID.IsZero() && d.AgreedKey == identity.PublicKey{}
+			return empty || !outside || replaced
 		})
 		out = append(out, kept...)
 		delete(entries, u)

@@ -166,6 +166,8 @@ type DeviceRecord struct {
 	// AwaitsConsent is set if its user has a new device, which gets the message only if the sender agrees.
 	AwaitsConsent bool `cbor:"9,keyasint,omitempty"`
 	HadFile       bool `cbor:"10,keyasint,omitempty"` // it had the complete file before it lost data
+	// AgreedKey is the user's key to which the sender has agreed to send it, in an entry without a device.
+	AgreedKey identity.PublicKey `cbor:"11,keyasint,omitzero"`
 }
 
 // rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.

@@ -2,6 +2,7 @@ package users
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -209,20 +210,59 @@ func TestNoRepairGivesAnItemToAKeyThatReplacesAVerifiedOne(t *testing.T) {
 	})
 }
 
-func TestConsentBeforeThePrekeysLosesNoRoomMessage(t *testing.T) {
-	group(t, 3, "BC", func(t *testing.T, q *squad) {
+func TestConsentBeforeThePrekeysHoldsForThatKey(t *testing.T) {
+	for _, members := range []string{"B", "BC"} {
+		for _, resetAgain := range []bool{false, true} {
+			t.Run(fmt.Sprint(members, ", reset again: ", resetAgain), func(t *testing.T) {
+				group(t, 3, members, func(t *testing.T, q *squad) {
+					a := q.one("A")
+					m := q.says("A", "at six")
+					must(a.talk().Edit(t.Context(), m.ID, "at seven"))
+					q.settle()
+					q.change(func() { q.a.keyless = q.all[1].user })
+					q.resetVerifiedB()
+					q.exchange(time.Minute)
+					a.wantState(m.ID, chat.StateFailed)
+					must(a.session().Retry(t.Context(), m.ID))
+					q.a.restart()
+					if resetAgain {
+						q.resetB()
+					}
+					q.change(func() { q.a.keyless = nil })
+					q.exchange(time.Minute)
+					if resetAgain {
+						q.wantTexts("B")
+						a.wantState(m.ID, chat.StateFailed)
+						must(a.session().Retry(t.Context(), m.ID))
+						q.exchange(time.Minute)
+					}
+					q.wantTexts("B", "at seven")
+					a.wantState(m.ID, chat.StateDelivered)
+				})
+			})
+		}
+	}
+}
+
+// The message waits for another encryption when the keys of all its readers change, so it fails as a whole.
+func TestEarlyConsentAfterAllKeysOfARoomChanged(t *testing.T) {
+	group(t, 2, "B", func(t *testing.T, q *squad) {
 		a := q.one("A")
 		m := q.says("A", "unseen")
-		q.settle()
+		r := a.row(m.ID)
+		r.Past = r.Sealings()
+		r.Sealed = nil
+		s := a.session()
 		q.change(func() { q.a.keyless = q.all[1].user })
+		q.ok(s.locked(func() error { return s.hist.Save(t.Context(), r) }))
 		q.resetVerifiedB()
+		q.a.restart()
 		q.exchange(time.Minute)
-		a.wantState(m.ID, chat.StateFailed)
+		if got := a.row(m.ID).Fail; got != history.FailKeyChanged {
+			t.Fatalf("failure = %q, want %s", got, history.FailKeyChanged)
+		}
 		must(a.session().Retry(t.Context(), m.ID))
 		q.change(func() { q.a.keyless = nil })
-		q.exchange(time.Minute)
-		a.wantState(m.ID, chat.StateFailed)
-		must(a.session().Retry(t.Context(), m.ID))
 		q.exchange(time.Minute)
 		q.wantTexts("B", "unseen")
 	})
