@@ -253,6 +253,7 @@ func (u *Parts) buildRepairs(own history.Owner) {
 			Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs, undelivered: u.Undelivered,
 			outbox: u.Outbox, notes: notes, devices: map[identity.DeviceID]*queriedDevice{},
 			heard: map[identity.DeviceID]time.Duration{}, rechecks: map[identity.DeviceID]recheckCount{},
+			barred: map[chat.MessageID][]identity.DeviceID{},
 		},
 		answers: &answers{
 			Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,

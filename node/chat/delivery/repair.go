@@ -40,9 +40,10 @@ func (rp *repairs) Open(key identity.PrivateKey, tagKeys func() [][32]byte) {
 	rp.notes.open(key, tagKeys)
 }
 
-// DevicesChanged schedules a search for new and restored devices.
+// DevicesChanged schedules a search for new and restored devices, and for readers who are entitled again.
 func (rp *repairs) DevicesChanged() {
 	rp.queries.devicesChanged = true
+	rp.queries.nextBarredCheck = 0
 	rp.nextDevices.undelivered.unfetched.changed = true
 }
 

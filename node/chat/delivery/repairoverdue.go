@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -86,8 +87,6 @@ func (qs *queries) findOverdue(ctx context.Context, pause pauseFunc) error {
 			timers.set(id, receiptTimer{check: chat.Never})
 		case timer.check > qs.Cfg.Clock.Elapsed():
 			timers.set(id, timer)
-		case len(qs.owing(r)) == 0: // a policy or a change of members may entitle somebody again
-			timers.set(id, receiptTimer{check: qs.Cfg.Clock.Elapsed() + sampleInterval})
 		default:
 			qs.noteOverdue(r)
 		}
@@ -146,12 +145,40 @@ func (qs *queries) noteOverdue(r *history.Record) (noted []*queriedDevice) {
 	return noted
 }
 
-// owing lists the devices that are still entitled to r, and have not confirmed it.
+// findEntitledAgain schedules queries to the devices that are no longer barred from an overdue message.
+func (qs *queries) findEntitledAgain(pause pauseFunc) error {
+	now := qs.Cfg.Clock.Elapsed()
+	if now < qs.nextBarredCheck {
+		return nil
+	}
+	qs.nextBarredCheck = now + sampleInterval
+	for id, barred := range maps.Clone(qs.barred) {
+		if err := pause(); err != nil {
+			return err
+		}
+		delete(qs.barred, id)
+		r, err := qs.hist.Get(id)
+		if err != nil || !qs.outbox.awaitsReceipts(r) {
+			continue // unreadable rows are reported elsewhere
+		}
+		if slices.ContainsFunc(qs.owing(r), func(d identity.DeviceID) bool { return slices.Contains(barred, d) }) {
+			qs.noteOverdue(r)
+		}
+	}
+	return nil
+}
+
+// owing lists the devices that have not confirmed r, and are entitled to it. It remembers those
+// that are not for findEntitledAgain.
 func (qs *queries) owing(r *history.Record) (ids []identity.DeviceID) {
 	entitled := qs.outbox.entitled(r)
 	for _, d := range r.Devices {
-		if !d.ID.IsZero() && !r.CompleteOn(d) && entitled(d) {
+		switch {
+		case d.ID.IsZero(), r.CompleteOn(d):
+		case entitled(d):
 			ids = append(ids, d.ID)
+		case !slices.Contains(qs.barred[r.Msg], d.ID):
+			qs.barred[r.Msg] = append(qs.barred[r.Msg], d.ID)
 		}
 	}
 	return ids

@@ -73,6 +73,9 @@ type queries struct {
 	nextSample     time.Duration
 	devicesChanged bool // findRestored is due
 	wasIsolated    bool // some timers are stopped until the node has a contact
+
+	barred          map[chat.MessageID][]identity.DeviceID // readers who owe a receipt, but may not get the message now
+	nextBarredCheck time.Duration
 }
 
 func (qs *queries) device(id identity.DeviceID) *queriedDevice {
@@ -148,6 +151,9 @@ func (qs *queries) review(ctx context.Context, pause pauseFunc) error {
 		return err
 	}
 	if err := qs.findOverdue(ctx, pause); err != nil {
+		return err
+	}
+	if err := qs.findEntitledAgain(pause); err != nil {
 		return err
 	}
 	var owed overdueIndex

@@ -438,3 +438,19 @@ func TestASeriesOfFlashesCausesNoQuery(t *testing.T) {
 		}
 	})
 }
+
+func TestAReaderWhoIsEntitledAgainIsAsked(t *testing.T) {
+	group(t, 2, "B", func(t *testing.T, q *squad) {
+		b := q.one("B").user
+		q.change(func() { b.guest = true })
+		q.says("A", "one")
+		q.a.drop(func(bundle.Header) bool { return true })
+		q.rest(time.Minute) // the query waits at A
+		q.a.rule(b, chat.Policy{NoGuests: "closed"})
+		q.exchange(3 * time.Minute)
+		q.wantTexts("B")
+		q.a.rule(b, chat.Policy{})
+		q.exchange(2 * time.Minute)
+		q.wantTexts("B", "one")
+	})
+}

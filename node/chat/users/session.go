@@ -344,6 +344,7 @@ func (s *Session) policyChanged(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Drawers.PolicyChanged()
+	s.parts.Repairs.DevicesChanged()
 	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Inbox.FollowRooms, s.parts.Inbox.Free)
 	if s.parts.Hist.Closed() {
 		return
