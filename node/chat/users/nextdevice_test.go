@@ -341,3 +341,33 @@ func TestAHardenedNetworkGivesANewKeyNoReaction(t *testing.T) {
 		})
 	}
 }
+
+func TestAFileReceiptFromBeforeARestoreCounts(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		a := q.one("A")
+		backup := q.b.copyFolder()
+		m := a.sendMap(chat.FileDraft{To: q.in}, noise(30_000))
+		give(q.a, q.b)
+		late := q.submits(func() {
+			q.rest(time.Second)
+			q.fetchAll("B")
+			q.rest(5 * time.Second)
+		})
+		q.a.drop(func(bundle.Header) bool { return true })
+		q.b.putBack(backup, true)
+		q.tell()
+		q.rest(10 * time.Second)
+		give(q.a, q.b)
+		q.rest(10 * time.Second)
+		give(q.b, q.a)
+		q.rest(2 * time.Second)
+		a.wantResent(m.ID, 1)
+		q.a.deliver(late, func(bundle.Header) bool { return true })
+		q.rest(time.Second)
+		q.resetB()
+		q.exchange(time.Minute)
+		if got := len(q.one("B").files()); got != 0 {
+			t.Errorf("the new key has %d files, want none", got)
+		}
+	})
+}

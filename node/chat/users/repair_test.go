@@ -454,3 +454,40 @@ func TestAReaderWhoIsEntitledAgainIsAsked(t *testing.T) {
 		q.wantTexts("B", "one")
 	})
 }
+
+func TestARecallNamesTheFirstOfManyEncryptions(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		a := q.one("A")
+		m := q.says("A", "wrong order")
+		q.among("AB")
+		s := a.session()
+		for range content.MaxRecalls + 1 {
+			r := a.row(m.ID)
+			r.State = chat.StateFailed
+			r.Fail = history.FailUnarchived // so a retry encrypts it again
+			q.ok(s.locked(func() error { return s.parts.Outbox.Retry(t.Context(), r) }))
+		}
+		a.wantResent(m.ID, content.MaxRecalls-1)
+		must(s.Recall(t.Context(), m.ID))
+		q.among("AB")
+		wantShredded(t, "wrong order", q.one("B"))
+	})
+}
+
+func TestARestoreBringsBackNothingBurnedRecalledOrExpired(t *testing.T) {
+	today(t, func(t *testing.T, p *pair) {
+		backup := p.b.copyFolder()
+		p.da.text(p.bob, "kept")
+		p.da.send(chat.Draft{To: with(p.bob.id), Text: "burned", Burn: time.Second})
+		p.da.send(chat.Draft{To: with(p.bob.id), Text: "expired", TTL: time.Minute})
+		recalled := p.da.text(p.bob, "recalled")
+		p.settle()
+		p.db.readText(with(p.alice.id), "burned")
+		must(p.da.session().Recall(t.Context(), recalled.ID))
+		p.a.drop(func(bundle.Header) bool { return true }) // the recall is lost
+		p.exchange(time.Minute)
+		p.b.putBack(backup, true)
+		p.exchange(time.Minute)
+		p.db.wantTexts(p.alice, "kept")
+	})
+}
