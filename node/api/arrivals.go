@@ -107,7 +107,7 @@ func (a arrivalRoutes) list(r *httpd.Request) (any, error) {
 			return nil, err
 		}
 		if len(messages) > 0 || reset || ended || patience.Err() != nil {
-			return wire.Arrivals{Messages: messageViews(messages), Cursor: at.String(), Reset: reset}, nil
+			return wire.Arrivals{Messages: messageViews(r, messages), Cursor: at.String(), Reset: reset}, nil
 		}
 		if err := a.await(r, changed, patience.Done()); err != nil {
 			return nil, err

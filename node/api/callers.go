@@ -89,7 +89,7 @@ func (c callers) session(r *http.Request, route httpd.Route) (*session, error) {
 // user asks for the standing each time, so that a block or revocation applies to open sessions.
 func (c callers) user(ses *session) httpd.Caller {
 	out := c.standingOf(ses.id)
-	out.Session = userSession{ses.user, ses, c.sessions, c.browsers}
+	out.Session = userSession{User: ses.user, session: ses, table: c.sessions, browsers: c.browsers}
 	if out.Kind == httpd.Revoked {
 		out.RevokedAt = cmp.Or(ses.user.Self().Revoked, out.RevokedAt) // chat remembers the first date it learnt
 	}
@@ -120,6 +120,7 @@ type userSession struct {
 	session  *session
 	table    *sessions
 	browsers *browsers
+	served   *servedMessages
 }
 
 func (s userSession) Conversation(ctx context.Context, to, in string) (identity.Conversation, error) {
@@ -137,9 +138,13 @@ func (s userSession) EndOthers() {
 	s.table.endUser(s.session.id, s.session)
 }
 
-func (userSession) MessageView(m chat.Message) wire.Message { return messageView(m) }
+func (s userSession) MessageView(m chat.Message) wire.Message {
+	s.served.add(unconfirmedID(&m))
+	return messageView(m)
+}
 
-func (userSession) ConversationView(c chat.Conversation) wire.Conversation {
+func (s userSession) ConversationView(c chat.Conversation) wire.Conversation {
+	s.served.add(unconfirmedID(c.Last))
 	return conversationView(c)
 }
 

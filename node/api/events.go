@@ -150,11 +150,16 @@ func (s *streams) follow(r *httpd.Request, st *stream, rg *ring, ses *session) {
 			continue
 		}
 		for _, e := range evs {
-			if s.visible(r, e) && st.send(s.hub.idText(e.seq), e.kind, e.data) != nil {
+			pos = e.seq
+			if !s.visible(r, e) {
+				continue
+			}
+			servedIn(r).add(e.unconfirmed)
+			if st.send(s.hub.idText(e.seq), e.kind, e.data) != nil {
 				return
 			}
-			pos = e.seq
 		}
+		servedIn(r).record(r.Context())
 		if over {
 			return
 		}

@@ -178,7 +178,7 @@ func (f fileRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 		}
 		ms = append(ms, shown(r, page)...)
 	}
-	httpd.WriteJSON(w, http.StatusOK, wire.MessagePage{Messages: messageViews(ms), More: len(ms) == limit})
+	httpd.WriteJSON(w, http.StatusOK, wire.MessagePage{Messages: messageViews(r, ms), More: len(ms) == limit})
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (h *Hub) Update(user identity.UserID, u chat.Update) {
 			if v.IsLast = v.Row != nil && v.Row.Last != nil && v.Row.Last.ID == v.ID; v.IsLast {
 				v.Row.Last = nil
 			}
-			h.about(user, u.Message.In, string(u.Kind), v)
+			h.publish(user, event{kind: string(u.Kind), in: u.Message.In, unconfirmed: unconfirmedID(u.Message)}, v)
 		}
 	}
 }
@@ -96,10 +96,15 @@ func (h *Hub) one(user identity.UserID, kind string, data any) {
 
 // about publishes an event of a conversation.
 func (h *Hub) about(user identity.UserID, in identity.Conversation, kind string, data any) {
+	h.publish(user, event{kind: kind, in: in}, data)
+}
+
+func (h *Hub) publish(user identity.UserID, e event, data any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if r := h.users[user]; r != nil {
-		r.put(event{kind: kind, data: httpd.Encode(data), in: in})
+		e.data = httpd.Encode(data)
+		r.put(e)
 	}
 }
 
@@ -161,6 +166,8 @@ type event struct {
 	kind string
 	data []byte
 	in   identity.Conversation // zero if it is of none
+
+	unconfirmed chat.MessageID // the message in it, unless a client has confirmed that
 }
 
 // A ring holds the newest events, bounded in number and bytes. Sequence

@@ -110,7 +110,7 @@ func (messageRoutes) conversations(w http.ResponseWriter, r *httpd.Request) erro
 	cs = slices.DeleteFunc(cs, func(c chat.Conversation) bool { return r.Hidden(c.To) })
 	out := wire.Conversations{Conversations: make([]wire.Conversation, len(cs))}
 	for i, c := range cs {
-		out.Conversations[i] = conversationView(c)
+		out.Conversations[i] = r.Session.ConversationView(c)
 	}
 	httpd.WriteCompressed(w, r, out)
 	return nil
@@ -139,7 +139,7 @@ func (messageRoutes) conversation(w http.ResponseWriter, r *httpd.Request) error
 	if err != nil {
 		return err
 	}
-	out := wire.Window{MessagePage: wire.MessagePage{Messages: messageViews(part.Messages), More: part.Older}, Newer: part.Newer}
+	out := wire.Window{MessagePage: wire.MessagePage{Messages: messageViews(r, part.Messages), More: part.Older}, Newer: part.Newer}
 	if !part.At.IsZero() {
 		out.At = part.At.String()
 	}
@@ -221,7 +221,7 @@ func (messageRoutes) message(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	httpd.WriteJSON(w, http.StatusOK, messageView(m))
+	httpd.WriteJSON(w, http.StatusOK, r.Session.MessageView(m))
 	return nil
 }
 
@@ -234,6 +234,7 @@ func (messageRoutes) why(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
+	servedIn(r).add(unconfirmedID(&y.Message))
 	httpd.WriteJSON(w, http.StatusOK, whyView(y))
 	return nil
 }
@@ -252,7 +253,7 @@ func action(do func(Mail, context.Context, chat.MessageID) (chat.Message, error)
 		if err != nil {
 			return err
 		}
-		httpd.WriteJSON(w, http.StatusOK, messageView(m))
+		httpd.WriteJSON(w, http.StatusOK, r.Session.MessageView(m))
 		return nil
 	}
 }
@@ -262,7 +263,7 @@ func (messageRoutes) failures(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	httpd.WriteCompressed(w, r, wire.Messages{Messages: messageViews(shown(r, ms))})
+	httpd.WriteCompressed(w, r, wire.Messages{Messages: messageViews(r, shown(r, ms))})
 	return nil
 }
 
@@ -304,10 +305,10 @@ func messageView(m chat.Message) wire.Message {
 	return v
 }
 
-func messageViews(ms []chat.Message) []wire.Message {
+func messageViews(r *httpd.Request, ms []chat.Message) []wire.Message {
 	out := make([]wire.Message, len(ms))
 	for i, m := range ms {
-		out[i] = messageView(m)
+		out[i] = r.Session.MessageView(m)
 	}
 	return out
 }

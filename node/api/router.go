@@ -49,7 +49,8 @@ func newRouter(in *logins, cfg Config) *router {
 
 // build returns the handler for the routes that have been added.
 func (m *router) build() *httpd.Router {
-	return httpd.NewRouter(observed(m.Table, m.observe), httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts, Logins: m.logins, Streams: m.streams})
+	table := observed(recordingServed(m.Table, m.log), m.observe)
+	return httpd.NewRouter(table, httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts, Logins: m.logins, Streams: m.streams})
 }
 
 // fail writes the error response for a request, and logs internal errors.

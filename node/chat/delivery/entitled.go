@@ -49,6 +49,7 @@ type reach struct {
 	encrypted bool // for some device
 	stored    bool // on some device, now or before it lost data
 	had       bool // by the person
+	served    bool // to a client that has not confirmed it
 	burned    bool
 	marked    bool               // the sender has been asked
 	agreed    identity.PublicKey // the key to which the sender has agreed, until it is encrypted for that
@@ -67,6 +68,7 @@ func (ob *outbox) reachOf(r *history.Record, u identity.UserID, entries []histor
 		re.encrypted = re.encrypted || !d.ID.IsZero()
 		re.stored = re.stored || d.Got || d.Lost
 		re.had = re.had || r.ReachedPerson(d)
+		re.served = re.served || d.Served
 		re.burned = re.burned || r.BurnedOn(d.ID)
 		re.agreed = cmp.Or(re.agreed, d.AgreedKey)
 		re.marked = re.marked || d.AwaitsConsent
@@ -158,7 +160,7 @@ func (ob *outbox) claimOfMessage(r *history.Record, u identity.UserID, re reach)
 		return claimConsent
 	case re.sameKey:
 		return claimOwed
-	case mayHaveRead, ob.people.Outgrown(u), ob.Cfg.Policies.Policy(ob.User).Hardened:
+	case mayHaveRead, re.served, ob.people.Outgrown(u), ob.Cfg.Policies.Policy(ob.User).Hardened:
 		return claimConsent
 	}
 	return claimNewKey

@@ -260,6 +260,7 @@ func (u *Parts) buildRepairs(own history.Owner) {
 			rooms: u.Rooms, marks: u.Marks, rules: u.Rules, screens: u.Screens, lifetimes: u.Lifetimes, lostRows: u.LostRows,
 			notes: notes, awaited: map[content.MessageName]request{}, costly: map[envelope.EpochID]request{},
 		},
+		notices: &notices{Owner: own, hist: u.Hist, recs: u.Recs, marks: u.Marks, notes: notes},
 		resender: &resender{
 			Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: u.Rooms, screens: u.Screens, undelivered: u.Undelivered,
 			outbox: u.Outbox, progress: u.Progress, confirmations: u.Confirmations,

@@ -14,8 +14,12 @@ import (
 func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.DeviceRecord) {
 	info, _ := ob.epochs.Ring.Info(e)
 	earlier, sealedFor := map[identity.DeviceID]history.DeviceRecord{}, map[identity.UserID]bool{}
+	served := map[identity.UserID]bool{}
 	for _, d := range r.Devices {
 		earlier[d.ID] = d
+		if d.Served {
+			served[recipientOf(r, d)] = true
+		}
 	}
 	for i, m := range info.Members {
 		if i == info.Slot || m.Flags&envelope.MemberCompliance != 0 {
@@ -26,6 +30,7 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 			d = r.Device(m.User, m.Device, ob.User)
 		}
 		d.AwaitsConsent = false
+		d.Served = d.Served || served[m.User] // the entry that says so may be replaced
 		delete(earlier, m.Device)
 		out = append(out, d)
 		sealedFor[m.User] = true

@@ -19,12 +19,14 @@ import (
 //
 // As an author, the device finds overdue receipts (repairoverdue.go) and restored readers
 // (repairrecheck.go), asks them (repairqueries.go), and acts on their answers (repairresend.go). As
-// a reader, it answers (repairanswers.go). A person's new device needs no query (nextdevice.go).
+// a reader, it answers (repairanswers.go) and sends notices (repairnotices.go).
+// A person's new device needs no query (nextdevice.go).
 type repairs struct {
 	history.Owner
 	notes       *repairNotes
 	queries     *queries
 	answers     *answers
+	notices     *notices
 	resender    *resender
 	nextDevices *nextDevices
 	outbox      *outbox
@@ -49,7 +51,7 @@ func (rp *repairs) DevicesChanged() {
 
 // Deadline returns when Review next has work, by Clock.Elapsed.
 func (rp *repairs) Deadline() time.Duration {
-	return max(rp.pausedUntil, min(rp.notes.deadline(), rp.queries.deadline(), rp.nextDevices.deadline()))
+	return max(rp.pausedUntil, min(rp.notes.deadline(), rp.queries.deadline(), rp.nextDevices.deadline(), rp.notices.deadline()))
 }
 
 // Review does the work that is due. Call it at the Deadline, and at least once a minute. It calls
@@ -70,7 +72,7 @@ func (rp *repairs) Review(ctx context.Context, yield func()) {
 		}
 		return ctx.Err()
 	}
-	for _, step := range []func(context.Context, pauseFunc) error{rp.takeNotes, rp.queries.review, rp.nextDevices.review} {
+	for _, step := range []func(context.Context, pauseFunc) error{rp.takeNotes, rp.queries.review, rp.nextDevices.review, rp.notices.review} {
 		if pause() != nil {
 			return
 		}
@@ -108,6 +110,9 @@ func (rp *repairs) takeNote(ctx context.Context, n *arrivedNote, pause pauseFunc
 	if !valid {
 		return true, nil
 	}
+	if n.Notice {
+		return true, rp.notices.take(ctx, n.Received)
+	}
 	if !n.Answer {
 		return rp.answers.answer(ctx, from, n)
 	}
@@ -144,6 +149,15 @@ func (rp *repairs) Retry(ctx context.Context, r *history.Record) error {
 		rp.queries.hurry(r)
 	}
 	return nil
+}
+
+// NoteServed adds to t that a client may have a received message without confirming it. Its author
+// is then asked before it goes to a new key of this user.
+func (rp *repairs) NoteServed(t *history.Tx, r *history.Record) {
+	if !r.Served && r.AwaitsFetch() && rp.notices.owe(t, r, repair.Served) {
+		r.Served = true
+		rp.notices.hist.Change(t, r)
+	}
 }
 
 // Asked returns how many of the devices that have not confirmed r have yet to answer a query.

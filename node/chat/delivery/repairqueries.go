@@ -207,7 +207,7 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	if rec.Before != 0 {
 		return qs.askRecheck(ctx, q, reader, rec, pause)
 	}
-	if wait := qs.budget.Wait(now, qs.sharedPath(reader.User), q.urgent); wait > 0 && !q.hurried {
+	if wait := qs.budget.Wait(now, sharedPath(qs.Cfg, reader.User), q.urgent); wait > 0 && !q.hurried {
 		q.wake(now + min(wait, pollInterval)) // the path may get faster
 		return nil
 	}
@@ -235,10 +235,10 @@ func (q *queriedDevice) wake(at time.Duration) {
 }
 
 // sharedPath is the path to a user, where every node is taken to host as many users as this one.
-func (qs *queries) sharedPath(to identity.UserID) repair.Path {
-	path := pathTo(qs.Cfg, 2, to)
+func sharedPath(cfg *chat.Config, to identity.UserID) repair.Path {
+	path := pathTo(cfg, 2, to)
 	if path.RateBps > 0 {
-		hosted, _ := qs.Cfg.Accounts.Users()
+		hosted, _ := cfg.Accounts.Users()
 		path.Senders *= max(1, len(hosted))
 	}
 	return path

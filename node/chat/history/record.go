@@ -78,6 +78,7 @@ type Record struct {
 	Fetched bool `cbor:"110,keyasint,omitempty"` // a client of this user has confirmed that it has the message
 
 	ReadTold    bool `cbor:"150,keyasint,omitempty"` // received: a read receipt was due to its author
+	Served      bool `cbor:"154,keyasint,omitempty"` // received: a notice that a client may have it was due to its author
 	FetchesTold bool `cbor:"151,keyasint,omitempty"` // outgoing: all its readers report when a client has it
 	Repairs     int  `cbor:"153,keyasint,omitempty"` // outgoing: how often a reader's answer had it encrypted again
 	ToNewKey    bool `cbor:"152,keyasint,omitempty"` // outgoing: a recipient's new key got it without the user being asked
@@ -168,6 +169,7 @@ type DeviceRecord struct {
 	HadFile       bool `cbor:"10,keyasint,omitempty"` // it had the complete file before it lost data
 	// AgreedKey is the user's key to which the sender has agreed to send it, in an entry without a device.
 	AgreedKey identity.PublicKey `cbor:"11,keyasint,omitzero"`
+	Served    bool               `cbor:"12,keyasint,omitempty"` // a client may have it without having confirmed that
 }
 
 // rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -43,5 +44,15 @@ func (fe *fetches) Fetched(ctx context.Context, ids []chat.MessageID) error {
 			fe.hist.Change(t, r)
 			fe.receipts.ConfirmFetched(t, r)
 		})
+	})
+}
+
+// Served records that messages were handed to a client which may never confirm them. No status
+// changes, but their authors are asked before they send them to a new key of the user.
+func (fe *fetches) Served(ctx context.Context, ids []chat.MessageID) error {
+	return fe.finder.eachRow(ctx, ids, func(rows []*history.Record) error {
+		defer fe.mu.Lazily(true)() // reading must not wait for the disk
+		rows = slices.DeleteFunc(rows, func(r *history.Record) bool { return r.Served })
+		return fe.finder.change(ctx, rows, fe.finder.messages.repairs.NoteServed)
 	})
 }

@@ -371,3 +371,62 @@ func TestAFileReceiptFromBeforeARestoreCounts(t *testing.T) {
 		}
 	})
 }
+
+func TestListedMailGoesToANewKeyOnlyWithConsent(t *testing.T) {
+	for _, sheetFirst := range []bool{false, true} {
+		scene(t, func(t *testing.T, p *pair) {
+			skipped := p.da.text(p.bob, "skipped")
+			p.settle()
+			must(0, p.db.session().finder.Skip(t.Context(), with(p.alice.id), p.db.with(p.alice)[0].ID))
+			listed := p.da.text(p.bob, "listed")
+			p.settle()
+			must(0, p.db.session().Served(t.Context(), []chat.MessageID{p.db.find(with(p.alice.id), "listed").ID}))
+			p.da.text(p.bob, "unseen")
+			p.exchange(10 * time.Second)
+			if p.da.wantState(listed.ID, chat.StateDelivered).Fetched {
+				t.Error("fetched = true, want false until a client confirms")
+			}
+			if sheetFirst {
+				p.change(func() { p.db.dead = true })
+				p.db = p.fromSheet()
+				p.exchange(time.Minute)
+				p.db.wantTexts(p.alice, "skipped", "listed", "unseen")
+			}
+			next := p.anew()
+			p.exchange(time.Minute)
+			next.wantTexts(p.alice, "unseen")
+			p.da.wantState(skipped.ID, chat.StateFailed)
+			p.da.wantState(listed.ID, chat.StateFailed)
+			must(p.da.session().Retry(t.Context(), listed.ID))
+			p.exchange(time.Minute)
+			p.da.wantState(listed.ID, chat.StateDelivered)
+		})
+	}
+}
+
+func TestNoticesAreDeferredAndRevealNoHiddenReading(t *testing.T) {
+	group(t, 4, "BCD", func(t *testing.T, q *squad) {
+		c := q.one("C")
+		c.node.rule(c.user, chat.Policy{NoReadReceipts: "quiet"})
+		m := q.says("A", "one")
+		q.settle()
+		q.onChannel(24_000)
+		early := q.notesMade(func() {
+			for _, d := range q.who("BCD") {
+				q.ok(d.session().Served(t.Context(), []chat.MessageID{d.find(q.in, "one").ID}))
+			}
+			q.fetchAll("D")
+			q.meetFor(time.Minute)
+		})
+		if early != 0 {
+			t.Errorf("%d notes in the first minute on a slow channel, want none", early)
+		}
+		q.b.restart()
+		q.meetFor(20 * time.Minute)
+		for _, d := range q.one("A").row(m.ID).Devices {
+			if want := d.ID == q.one("B").id; d.Served != want {
+				t.Errorf("notice from %s = %v, want %v", q.users[d.User].name, d.Served, want)
+			}
+		}
+	})
+}

@@ -73,6 +73,7 @@ func (f *finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.Me
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
 			f.lifetimes.MarkRead(t, r)
 			f.receipts.ConfirmSeen(t, r)
+			f.messages.repairs.NoteServed(t, r) // no client confirms it after this
 		})
 	})
 	return f.finish(ctx, chat.Update{Kind: chat.UpdateRead, Room: c, UpTo: upTo}, err)

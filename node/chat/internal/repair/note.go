@@ -25,6 +25,8 @@ type Note struct {
 	// note has the newest of those whose Sent is below Before. More is set if there are older ones.
 	Before int64 `cbor:"4,keyasint,omitempty"`
 	More   bool  `cbor:"5,keyasint,omitempty"`
+	// Notice is set in an answer that no query has asked for. Only Sent and Flags of its entries count.
+	Notice bool `cbor:"6,keyasint,omitempty"`
 }
 
 // A Chain lists the author's messages that were last encrypted in one epoch.
@@ -58,6 +60,7 @@ const (
 	Read                       // reader: a read receipt was due for it
 	Hidden                     // author: it is no entry of a chat, like a reaction or a position
 	Erased                     // author, in a recheck: it was recalled, or has burned at the reader
+	Served                     // reader, in a notice: it was handed to a client that has not confirmed it
 )
 
 // A Status says what a reader's device has of a message. Unknown values count as Wait.

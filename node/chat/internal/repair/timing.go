@@ -32,6 +32,10 @@ const (
 	// pageBytes is a full page of a recheck with its answer. Pages may take pageShare of a slow path.
 	pageBytes = 6000
 	pageShare = 0.25
+	// A notice with its purge has noticeBytes, and entryBytes for each message. All notices together
+	// may take noticeShare of a slow path.
+	noticeBytes, entryBytes = 400, 14
+	noticeShare             = 0.001
 	// minInterval is the time in which a device earns one query on a fast path.
 	minInterval = 5 * time.Second
 	// A device saves up as many queries as take burstAirtime, within these bounds.
@@ -85,6 +89,11 @@ func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
 
 // PagePause returns the pause between two pages of a recheck, which all authors make at once.
 func (p Path) PagePause() time.Duration { return p.round(pageBytes, pageShare) }
+
+// NoticePause returns how long a device saves up the airtime for a notice about some messages.
+func (p Path) NoticePause(entries int) time.Duration {
+	return p.round(uint64(noticeBytes+entries*entryBytes), noticeShare)
+}
 
 // A Budget is the token bucket that keeps one device's queries within queryShare. The zero value
 // is full. It is not safe for concurrent use.

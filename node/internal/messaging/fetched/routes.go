@@ -39,7 +39,8 @@ func Routes(unlocked func(identity.UserID) (*users.Session, bool)) (t httpd.Tabl
 		Summary: "Confirm that this client holds messages", Request: wire.Fetched{},
 		Text: "`ids` has the `fetch_id` of up to 200 messages or emergencies that this client holds. Their senders then see " +
 			"`fetched`. Nothing is marked as read or starts to burn. Unknown and repeated ids are skipped. " +
-			"A message that no client has confirmed or marked as read is sent to the person's next device, also after a reset.",
+			"A message that no client has confirmed or marked as read is sent to the person's next device. " +
+			"If a program has listed it, its sender is asked before it goes to a new key.",
 	})
 	return t
 }
