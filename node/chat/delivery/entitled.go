@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -92,7 +93,7 @@ func (ob *outbox) claimOf(r *history.Record, u identity.UserID, entries []histor
 	}
 	re := ob.reachOf(r, u, entries)
 	switch {
-	case re.burned:
+	case re.burned, ob.mayHaveForgottenDeletion(entries):
 		return claimDenied
 	case !re.newDevice, re.had && re.lacking, re.had && ob.mayRepeatState(r, u, re), r.Live() && re.oldDevice:
 		return claimServed
@@ -106,6 +107,28 @@ func (ob *outbox) claimOf(r *history.Record, u identity.UserID, entries []histor
 		return ob.claimOfMessage(r, u, re)
 	}
 	return ob.claimWithoutAsking(r, u, re)
+}
+
+// mayHaveForgottenDeletion reports whether a device that has deleted a message was ever restored.
+// Any other drops a further copy by itself.
+func (ob *outbox) mayHaveForgottenDeletion(entries []history.DeviceRecord) bool {
+	return slices.ContainsFunc(entries, func(d history.DeviceRecord) bool {
+		if !d.Deleted {
+			return false
+		}
+		device, _ := ob.Cfg.Roster.Device(d.ID)
+		return prekey.RestoredAt(newestNumber(device)) > 0
+	})
+}
+
+// erasedByReader reports whether a message, or the one that it edits, was deleted or has burned at a reader.
+func (ob *outbox) erasedByReader(r *history.Record, reader chat.Device) bool {
+	if r.Type == chat.TypeEdit {
+		edited, _ := ob.hist.Named(nil, *r.Talk.About)
+		r = cmp.Or(edited, r)
+	}
+	deleted := slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == reader.ID && d.Deleted })
+	return deleted || burnedAt(r, reader.User)
 }
 
 // claimAfterConsent asks the sender again if the person's key has changed once more.

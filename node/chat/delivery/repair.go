@@ -160,6 +160,12 @@ func (rp *repairs) NoteServed(t *history.Tx, r *history.Record) {
 	}
 }
 
+// NoteDeleted adds to t that the user has deleted a message, so that its author does not send it
+// again after a restore.
+func (rp *repairs) NoteDeleted(t *history.Tx, r *history.Record) {
+	rp.notices.owe(t, r, repair.Deleted)
+}
+
 // Asked returns how many of the devices that have not confirmed r have yet to answer a query.
 func (rp *repairs) Asked(r *history.Record) (devices int) {
 	for _, d := range r.Devices {

@@ -181,6 +181,7 @@ func (ns *notices) take(ctx context.Context, n repair.Received) error {
 		if i := slices.IndexFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == n.Device }); i >= 0 {
 			d := &r.Devices[i]
 			d.Served = d.Served || e.Flags&repair.Served != 0
+			d.Deleted = d.Deleted || e.Flags&repair.Deleted != 0
 			ns.hist.Change(t, r)
 		}
 	}

@@ -92,7 +92,7 @@ func (qs *queries) askRecheck(ctx context.Context, q *queriedDevice, reader chat
 			return false
 		case r.State == chat.StateRecalled, burnedAt(r, reader.User):
 			return true
-		case r.Gone, qs.outbox.awaitsNextPosition(r):
+		case r.Gone, qs.outbox.awaitsNextPosition(r), qs.outbox.erasedByReader(r, reader):
 			return false
 		}
 		return reader.User == qs.User || slices.Contains(qs.outbox.addressees(r), reader.User)

@@ -9,6 +9,9 @@ import (
 // ReachedPerson reports whether the receipts of device d show that its person has had a sent
 // message. For content that no client confirms, such as a reaction, the device stands for the person.
 func (r *Record) ReachedPerson(d DeviceRecord) bool {
+	if d.Deleted {
+		return true
+	}
 	if d.Fetched || d.Read {
 		return r.File == nil || r.CompleteOn(d) || d.HadFile
 	}

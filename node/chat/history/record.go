@@ -170,6 +170,7 @@ type DeviceRecord struct {
 	// AgreedKey is the user's key to which the sender has agreed to send it, in an entry without a device.
 	AgreedKey identity.PublicKey `cbor:"11,keyasint,omitzero"`
 	Served    bool               `cbor:"12,keyasint,omitempty"` // a client may have it without having confirmed that
+	Deleted   bool               `cbor:"13,keyasint,omitempty"` // its user has deleted it
 }
 
 // rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.

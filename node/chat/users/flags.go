@@ -69,7 +69,13 @@ func (fl *flags) Delete(ctx context.Context, id chat.MessageID) error {
 		if fl.messages.underway(r) {
 			return notNow("it has not reached all its readers: recall it, or delete it when it has")
 		}
-		return fl.marks.Set(ctx, content.Mark{Kind: content.MarkDelete, In: r.To(), Of: new(r.Name()), Value: 1})
+		err := fl.marks.Set(ctx, content.Mark{Kind: content.MarkDelete, In: r.To(), Of: new(r.Name()), Value: 1})
+		if err != nil || fl.hist.Closed() {
+			return err
+		}
+		t := fl.hist.Begin()
+		fl.messages.repairs.NoteDeleted(t, r)
+		return fl.hist.CommitRows(ctx, t)
 	})
 	return err
 }

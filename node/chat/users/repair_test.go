@@ -491,3 +491,47 @@ func TestARestoreBringsBackNothingBurnedRecalledOrExpired(t *testing.T) {
 		p.db.wantTexts(p.alice, "kept")
 	})
 }
+
+func TestNoRepairBringsBackWhatTheReaderDeleted(t *testing.T) {
+	for _, reset := range []bool{false, true} {
+		group(t, 3, "BC", func(t *testing.T, q *squad) {
+			a, b := q.one("A"), q.one("B")
+			backup := q.b.copyFolder()
+			q.says("A", "emptied")
+			q.among("AB")
+			_, _, err := b.session().finder.Empty(t.Context(), q.in)
+			q.ok(err)
+			m := q.says("A", "deleted")
+			q.says("A", "kept")
+			q.among("AB")
+			q.ok(b.talk().Delete(t.Context(), b.find(q.in, "deleted").ID))
+			q.among("AB")
+			q.a.drop(func(bundle.Header) bool { return true }) // so C needs a repair too
+			if reset {
+				q.resetB()
+			} else {
+				q.b.putBack(backup, true)
+			}
+			q.exchange(3 * time.Minute)
+			q.wantTexts("B", "kept")
+			q.wantTexts("C", "emptied", "deleted", "kept")
+			a.wantState(m.ID, chat.StateDelivered)
+		})
+	}
+}
+
+func TestNoRepairBringsBackTheEditOfABurnedMessage(t *testing.T) {
+	today(t, func(t *testing.T, p *pair) {
+		backup := p.b.copyFolder()
+		m := p.da.send(chat.Draft{To: with(p.bob.id), Text: "at six", Burn: time.Second})
+		must(p.da.talk().Edit(t.Context(), m.ID, "at seven"))
+		p.settle()
+		p.db.readText(with(p.alice.id), "at seven")
+		p.settle()
+		p.b.putBack(backup, true)
+		p.exchange(time.Minute)
+		if got := len(p.db.rows()); got != 0 {
+			t.Errorf("the restored device has %d rows, want none", got)
+		}
+	})
+}

@@ -112,6 +112,7 @@ func (f *finder) Empty(ctx context.Context, c identity.Conversation) (removed, k
 		kept += all - len(rows)
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
 			f.marks.EraseEdits(t, r.To(), r.Name())
+			f.messages.repairs.NoteDeleted(t, r)
 			f.lifetimes.Discard(t, r)
 			t.Then(func() { removed++ })
 		})

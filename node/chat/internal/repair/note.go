@@ -61,6 +61,7 @@ const (
 	Hidden                     // author: it is no entry of a chat, like a reaction or a position
 	Erased                     // author, in a recheck: it was recalled, or has burned at the reader
 	Served                     // reader, in a notice: it was handed to a client that has not confirmed it
+	Deleted                    // reader, in a notice: its user has deleted it
 )
 
 // A Status says what a reader's device has of a message. Unknown values count as Wait.
