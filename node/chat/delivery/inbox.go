@@ -247,7 +247,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case err == nil:
 		ib.processMessage(ctx, o, ev, b, m)
 	case ib.repairs.notes.isNote(b.Header.Tag):
-		ib.repairs.notes.openAndQueue(o, ev, b)
+		ib.repairs.openNote(o, ev, b)
 	case errors.As(err, &joint):
 		ib.takeJoint(ctx, o, ev, b, joint)
 	case errors.As(err, &twice):

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
@@ -89,6 +90,19 @@ func (rp *repairs) Review(ctx context.Context, yield func()) {
 // it. It returns an error if the job has to end.
 type pauseFunc func() error
 
+// openNote queues an arrived note. A notice is recorded at once, because the reset of its sender
+// may be just behind it. After an error, Review tries again.
+func (rp *repairs) openNote(o *Opening, ev chat.Arrived, b bundle.Bundle) {
+	if n := rp.notes.openAndQueue(o, ev, b); n != nil && n.Notice {
+		o.T.Finally(func(ctx context.Context) { n.taken = rp.notices.take(ctx, n.Received) == nil })
+	}
+}
+
+// SendNotices sends the notices that are due, without waiting for Review.
+func (rp *repairs) SendNotices(ctx context.Context) error {
+	return rp.notices.review(ctx, rp.outbox.mayWrite)
+}
+
 // takeNotes acts on the notes that are due. A note is purged only afterwards, so that neither an
 // error nor a restart loses it.
 func (rp *repairs) takeNotes(ctx context.Context, pause pauseFunc) (failed error) {
@@ -107,7 +121,7 @@ func (rp *repairs) takeNotes(ctx context.Context, pause pauseFunc) (failed error
 
 func (rp *repairs) takeNote(ctx context.Context, n *arrivedNote, pause pauseFunc) (done bool, err error) {
 	from, valid := rp.notes.peer(n.Device)
-	if !valid {
+	if !valid || n.taken {
 		return true, nil
 	}
 	if n.Notice {

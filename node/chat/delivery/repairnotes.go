@@ -43,6 +43,7 @@ type arrivedNote struct {
 	purge  bundle.PurgeRecord
 	due    time.Duration // by Clock.Elapsed
 	waited bool          // the query has had its grace period
+	taken  bool          // the notice is recorded
 }
 
 func (rn *repairNotes) open(key identity.PrivateKey, tagKeys func() [][32]byte) {
@@ -64,8 +65,8 @@ func (rn *repairNotes) isNote(t identity.Tag) bool {
 	return rn.tagKeys != nil && slices.ContainsFunc(rn.tagKeys(), func(k [32]byte) bool { return repair.Tag(k, rn.Device) == t })
 }
 
-// openAndQueue opens an arrived note, and queues it for repairs.Review.
-func (rn *repairNotes) openAndQueue(o *Opening, ev chat.Arrived, b bundle.Bundle) {
+// openAndQueue opens an arrived note, and queues it for repairs.Review. It returns nil if it has not.
+func (rn *repairNotes) openAndQueue(o *Opening, ev chat.Arrived, b bundle.Bundle) (queued *arrivedNote) {
 	n, err := repair.Open(rn.key, rn.epochs.LookupDevice, b.Header.Raw(), b.Payload)
 	queue := rn.arrived[n.Device]
 	purge := bundle.NewPurgeRecord(b, n.Purge)
@@ -78,8 +79,10 @@ func (rn *repairNotes) openAndQueue(o *Opening, ev chat.Arrived, b bundle.Bundle
 		o.done = append(o.done, ev)
 	case !slices.ContainsFunc(queue, func(other *arrivedNote) bool { return other.id == ev.ID }):
 		due := rn.Cfg.Clock.Elapsed() + time.Duration(len(queue))*noteInterval
-		rn.arrived[n.Device] = append(queue, &arrivedNote{Received: n, id: ev.ID, purge: purge, due: due})
+		queued = &arrivedNote{Received: n, id: ev.ID, purge: purge, due: due}
+		rn.arrived[n.Device] = append(queue, queued)
 	}
+	return queued
 }
 
 func (rn *repairNotes) deadline() time.Duration {

@@ -44,10 +44,10 @@ type notices struct {
 	marks *talk.Marks
 	notes *repairNotes
 
-	owed       map[identity.DeviceID][]owedNotice // by author, oldest first; nil until loaded
-	next       time.Duration                      // when to review them
-	lastReview time.Duration
-	lastSlow   time.Duration // when a notice last took a slow path
+	owed      map[identity.DeviceID][]owedNotice // by author, oldest first; nil until loaded
+	next      time.Duration                      // when to review them
+	notBefore time.Duration                      // the earliest next review
+	lastSlow  time.Duration                      // when a notice last took a slow path
 }
 
 func (ns *notices) load() {
@@ -79,7 +79,7 @@ func (ns *notices) owe(t *history.Tx, r *history.Record, fact repair.Flags) bool
 	ns.recs.Set(t, o.recordName(), o)
 	t.Then(func() {
 		ns.owed[o.Author] = append(ns.owed[o.Author], o)
-		ns.next = min(ns.next, ns.lastReview+noteInterval)
+		ns.next = min(ns.next, ns.notBefore)
 	})
 	return true
 }
@@ -98,7 +98,7 @@ func (ns *notices) review(ctx context.Context, pause pauseFunc) error {
 	if now < ns.deadline() {
 		return nil
 	}
-	ns.lastReview = now
+	ns.notBefore = now + noteInterval
 	ns.next = now + pollInterval // a slow path may get faster
 	byAge := func(a, b identity.DeviceID) int { return ns.owed[a][0].compare(ns.owed[b][0]) }
 	for _, author := range slices.SortedFunc(maps.Keys(ns.owed), byAge) {
@@ -162,7 +162,7 @@ func (ns *notices) forget(ctx context.Context, author identity.DeviceID, count i
 	if len(ns.owed[author]) == 0 {
 		delete(ns.owed, author)
 	} else {
-		ns.next = ns.lastReview + noteInterval
+		ns.next = ns.notBefore
 	}
 	return nil
 }

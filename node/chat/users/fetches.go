@@ -51,8 +51,12 @@ func (fe *fetches) Fetched(ctx context.Context, ids []chat.MessageID) error {
 // changes, but their authors are asked before they send them to a new key of the user.
 func (fe *fetches) Served(ctx context.Context, ids []chat.MessageID) error {
 	return fe.finder.eachRow(ctx, ids, func(rows []*history.Record) error {
-		defer fe.mu.Lazily(true)() // reading must not wait for the disk
+		defer fe.mu.Lazily(true)() // not worth a sync for each listing
 		rows = slices.DeleteFunc(rows, func(r *history.Record) bool { return r.Served })
-		return fe.finder.change(ctx, rows, fe.finder.messages.repairs.NoteServed)
+		repairs := fe.finder.messages.repairs
+		if err := fe.finder.change(ctx, rows, repairs.NoteServed); err != nil {
+			return err
+		}
+		return repairs.SendNotices(ctx)
 	})
 }
