@@ -59,6 +59,16 @@ func (d *memSocket) Addr() net.Addr { return &net.UnixAddr{Name: "memory", Net: 
 type apiCall struct {
 	method, path, token, idempotencyKey string // once is its Idempotency-Key
 	body                                any    // sent as JSON, except that a []byte is sent unchanged
+	webApp                              bool   // the node takes the caller for the web app, which confirms all that reaches the phone
+}
+
+// asWebApp adds the header that the web app sends with its calls.
+type asWebApp struct{ next http.RoundTripper }
+
+func (a asWebApp) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Outrider-Idle", "0")
+	return a.next.RoundTrip(r)
 }
 
 // request makes an API call and decodes the JSON response into out. A nil out discards the
@@ -70,6 +80,9 @@ func (d *memSocket) request(ctx context.Context, c apiCall, out any) error {
 	}
 	api := *d.api
 	api.Token = c.token
+	if c.webApp {
+		api.HTTP = &http.Client{Transport: asWebApp{api.HTTP.Transport}}
+	}
 	raw, err := readBody(api.Send(ctx, r))
 	select {
 	case <-d.closed: // the node was killed meanwhile, so the response counts as lost

@@ -188,7 +188,7 @@ func (h *host) request(token, route string, body, out any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 	defer cancel()
 	method, path, _ := strings.Cut(route, " ")
-	return l.socket.request(ctx, apiCall{method: method, path: path, token: token, body: body}, out)
+	return l.socket.request(ctx, apiCall{method: method, path: path, token: token, body: body, webApp: true}, out)
 }
 
 func (u *user) ask(route string, body, out any) error     { return u.request(u.token, route, body, out) }
