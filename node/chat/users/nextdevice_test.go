@@ -246,7 +246,7 @@ func TestConsentBeforeThePrekeysHoldsForThatKey(t *testing.T) {
 
 // The message waits for another encryption when the keys of all its readers change, so it fails as a whole.
 func TestEarlyConsentAfterAllKeysOfARoomChanged(t *testing.T) {
-	group(t, 2, "B", func(t *testing.T, q *squad) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
 		a := q.one("A")
 		m := q.says("A", "unseen")
 		r := a.row(m.ID)
@@ -255,6 +255,9 @@ func TestEarlyConsentAfterAllKeysOfARoomChanged(t *testing.T) {
 		s := a.session()
 		q.change(func() { q.a.keyless = q.all[1].user })
 		q.ok(s.locked(func() error { return s.hist.Save(t.Context(), r) }))
+		q.a.rule(a.user, chat.Policy{Hardened: true})
+		q.bob, q.db = q.one("C").user, q.one("C")
+		q.all[2] = q.anew()
 		q.resetVerifiedB()
 		q.a.restart()
 		q.exchange(time.Minute)
@@ -264,7 +267,7 @@ func TestEarlyConsentAfterAllKeysOfARoomChanged(t *testing.T) {
 		must(a.session().Retry(t.Context(), m.ID))
 		q.change(func() { q.a.keyless = nil })
 		q.exchange(time.Minute)
-		q.wantTexts("B", "unseen")
+		q.wantTexts("BC", "unseen")
 	})
 }
 

@@ -520,13 +520,13 @@ func TestNoRepairBringsBackWhatTheReaderDeleted(t *testing.T) {
 	}
 }
 
-func TestNoRepairBringsBackTheEditOfABurnedMessage(t *testing.T) {
+func TestNoRepairBringsBackTheEditOfADeletedMessage(t *testing.T) {
 	today(t, func(t *testing.T, p *pair) {
 		backup := p.b.copyFolder()
-		m := p.da.send(chat.Draft{To: with(p.bob.id), Text: "at six", Burn: time.Second})
+		m := p.da.text(p.bob, "at six")
 		must(p.da.talk().Edit(t.Context(), m.ID, "at seven"))
 		p.settle()
-		p.db.readText(with(p.alice.id), "at seven")
+		must(0, p.db.talk().Delete(t.Context(), p.db.with(p.alice)[0].ID))
 		p.settle()
 		p.b.putBack(backup, true)
 		p.exchange(time.Minute)
