@@ -6,10 +6,15 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 	"outrider/node/internal/httpapi/httpd"
 )
+
+type hidesNothing struct{ httpd.Input }
+
+func (hidesNothing) Hidden(identity.Conversation) bool { return false }
 
 type servedCounter struct {
 	User
@@ -35,6 +40,7 @@ func TestStreamedMessagesAreRecordedUnlessTheWebAppConfirmsThem(t *testing.T) {
 		r.Header.Set("Sec-Fetch-Site", site)
 		r.Header.Set("Last-Event-ID", hub.idText(0))
 		r.User = alice
+		r.Input = hidesNothing{}
 		r.Session = userSession{User: user, session: new(session)}
 		if err := route.Handler(httptest.NewRecorder(), r); err != nil {
 			t.Fatal(err)
