@@ -159,12 +159,13 @@ func (s *streams) follow(r *httpd.Request, st *stream, rg *ring, ses *session) {
 				return
 			}
 		}
-		servedIn(r).record(r.Context())
 		if over {
 			return
 		}
 		select {
 		case <-more:
+		case <-servedIn(r).due():
+			servedIn(r).record(r.Context())
 		case <-beat.C:
 			if st.comment("beat") != nil {
 				return

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"time"
 
 	"outrider/node/chat"
 	"outrider/node/internal/httpapi/httpd"
@@ -14,6 +15,10 @@ import (
 // does not, they have not arrived.
 var confirmedByWebApp = []string{"GET /v1/events", "GET /v1/conversations", "GET /v1/conversations/{id}/messages", "GET /v1/alerts"}
 
+// streamGrace is how long the reader of an event stream has to confirm a message before it is
+// recorded, which costs a bundle to its author.
+const streamGrace = time.Second
+
 // A servedRecorder is a User who records the messages that a client may hold without confirming them.
 type servedRecorder interface {
 	Served(ctx context.Context, ids []chat.MessageID) error
@@ -21,9 +26,10 @@ type servedRecorder interface {
 
 // servedMessages collects the unconfirmed messages in one response. A nil value ignores them.
 type servedMessages struct {
-	user servedRecorder
-	log  *slog.Logger
-	ids  []chat.MessageID
+	user  servedRecorder
+	log   *slog.Logger
+	ids   []chat.MessageID
+	grace <-chan time.Time
 }
 
 // recordingServed returns a copy of the table whose handlers record the messages that they serve.
@@ -70,6 +76,17 @@ func (s *servedMessages) add(id chat.MessageID) {
 	}
 }
 
+// due returns a channel that fires when a stream should call record.
+func (s *servedMessages) due() <-chan time.Time {
+	if s == nil {
+		return nil
+	}
+	if s.grace == nil && len(s.ids) > 0 {
+		s.grace = time.After(streamGrace)
+	}
+	return s.grace
+}
+
 // record hands the collected messages to chat. A failure must not keep the user from reading.
 func (s *servedMessages) record(ctx context.Context) {
 	if s == nil || len(s.ids) == 0 {
@@ -79,4 +96,5 @@ func (s *servedMessages) record(ctx context.Context) {
 		s.log.Debug("api: cannot record which messages were served", "err", err)
 	}
 	s.ids = nil
+	s.grace = nil
 }
