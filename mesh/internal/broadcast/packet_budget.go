@@ -35,6 +35,14 @@ var shares = [uses]struct {
 	useReserve:        {100, 3, 0},
 }
 
+// Certificates and prekeys get fastControlFactor times their share where the duty cycle earns a frame
+// within fastControlFrame. Mail cannot be encrypted without them, and short frames hardly delay the
+// messages that overtake them.
+const (
+	fastControlFactor = 4
+	fastControlFrame  = time.Second
+)
+
 var useOf = map[Class]use{Live: usePositions, Control: useControl, Receipt: useReceipts}
 
 // Everything below messages waits while more than these percentages are in use.
@@ -62,7 +70,11 @@ func (b *budget) paced(air time.Duration) time.Duration { return air * 1000 / b.
 func (b *budget) cheap() bool { return b.paced(b.frame) <= 500*time.Millisecond }
 
 func (b *budget) cost(u use, air time.Duration) time.Duration {
-	return max(air*b.nodes*100/shares[u].channel, b.paced(air)*100/shares[u].duty)
+	cost := max(air*b.nodes*100/shares[u].channel, b.paced(air)*100/shares[u].duty)
+	if u == useControl && b.paced(b.frame) <= fastControlFrame {
+		return cost / fastControlFactor
+	}
+	return cost
 }
 
 func (b *budget) charge(now Time, u use, air time.Duration) { b.buckets[u].Charge(now, b.cost(u, air)) }

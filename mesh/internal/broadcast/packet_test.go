@@ -277,3 +277,23 @@ func FuzzReceivePacket(f *testing.F) {
 		w.await(time.Hour, s.write(Mail, 100))
 	})
 }
+
+// After months apart, no message can be encrypted until its readers' new prekeys have crossed.
+func TestPrekeysCrossAnIdleFastRadioInMinutes(t *testing.T) {
+	const prekeys, prekeySize = 12, 1400 // at each station
+	for seed := range uint64(5) {
+		w := newBand(t, band{nodes: 2, lora: air.ShortFast, duty: 1000, loss: .05}, seed)
+		var keys []Key
+		for _, s := range w.all {
+			for range prekeys {
+				it := w.invent(Key(w.rand.Uint64()), Control, prekeySize)
+				keys = append(keys, it.Key)
+				s.got[it.Key] = 0
+				s.hold(w.now, it)
+			}
+		}
+		if got, want := w.await(time.Hour, keys...), 5*minute; got > want {
+			t.Errorf("seed %d: the prekeys took %v and %v of airtime, want %v at most", seed, got, w.air, want)
+		}
+	}
+}
