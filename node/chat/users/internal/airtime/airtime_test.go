@@ -80,3 +80,18 @@ func TestReceiptsTakeTheirShare(t *testing.T) {
 		}
 	}
 }
+
+func TestReceiptsPauseNoLongerAfterAnOverdraft(t *testing.T) {
+	const devices, users = 7, 3
+	c := chat.Channel{RateBps: 4800, Nodes: 2, Packet: true}
+	var r Receipts
+	r.Sent(0, c, devices, users, users*usualReceipt)
+	r.Sent(time.Minute, c, devices, users, users*usualReceipt)
+	var waited time.Duration
+	for !r.Ready(time.Minute+waited, c, devices, false) {
+		waited += time.Second
+	}
+	if waited != maxPause {
+		t.Errorf("the next receipts waited %v, want %v", waited, maxPause)
+	}
+}

@@ -40,6 +40,7 @@ func period(c chat.Channel, bytes, percent int) time.Duration {
 type Receipts struct {
 	gathered time.Duration // until when the receipts that are due wait for more; 0: none is due
 	paid     time.Duration // when the airtime of those that were sent is earned
+	sent     time.Duration // when the last were sent
 }
 
 // pause is how long a node is silent after some bytes. Members of a room beyond the nodes
@@ -54,6 +55,9 @@ func pause(c chat.Channel, devices, bytes int) time.Duration {
 func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent bool) bool {
 	if !c.Thin() {
 		return true
+	}
+	if now >= r.sent+maxPause { // overdrafts and jitter must not add up to a longer silence
+		r.paid = min(r.paid, now)
 	}
 	one := pause(c, devices, usualReceipt+receiptOverhead)
 	if r.gathered == 0 { // at random, or all readers of a message would answer at once
@@ -71,6 +75,7 @@ func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent 
 // Sent charges the bundles that went after Ready, with so many bytes of payload in all.
 func (r *Receipts) Sent(now time.Duration, c chat.Channel, devices, bundles, bytes int) {
 	r.gathered = 0
+	r.sent = now
 	if !c.Thin() {
 		r.paid = 0
 		return
