@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"errors"
+	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
@@ -85,7 +86,10 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 	}
 	o.done = append(o.done, ev)
 	if visible && !held {
-		ib.receipts.Confirm(o.T, receipts.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Prec: b.Header.Precedence, Size: int64(len(b.Payload))})
+		ib.receipts.Confirm(o.T, receipts.Note{
+			Kind: content.TypeReceipt, At: envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Prec: b.Header.Precedence,
+			Size: int64(len(b.Payload)), Age: ib.Cfg.Clock.Now().Sub(time.UnixMilli(int64(m.Inner.Sent))),
+		})
 	}
 }
 

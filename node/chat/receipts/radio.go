@@ -13,10 +13,13 @@ import (
 // There each takes a second or two of a channel that all share.
 const RadioPatience = 15 * time.Minute
 
+// minRadioPatience still gathers the receipts for a backlog of old messages.
+const minRadioPatience = 3 * time.Minute
+
 // radioWait is how long the receipt for a message waits for others; 0 unless it may have to cross
 // a packet radio to reach the message's author. It is random, or all readers of a message would
-// answer at once.
-func radioWait(ep *epochs.Epochs, at envelope.Ref, p bundle.Precedence) time.Duration {
+// answer at once. The time that the author has waited already, age, counts towards it.
+func radioWait(ep *epochs.Epochs, at envelope.Ref, p bundle.Precedence, age time.Duration) time.Duration {
 	info, _ := ep.Ring.Info(at.Epoch)
 	if p >= bundle.Immediate || !ep.ByRadio(info.Members) || ep.Cfg.BesidePacketRadio() {
 		return 0
@@ -24,7 +27,8 @@ func radioWait(ep *epochs.Epochs, at envelope.Ref, p bundle.Precedence) time.Dur
 	if int(at.Slot) < len(info.Members) && ep.Cfg.UserOverIP(info.Members[at.Slot].User) {
 		return 0
 	}
-	return RadioPatience - rand.N(RadioPatience/3)
+	patience := max(RadioPatience-max(age, 0), minRadioPatience)
+	return patience - rand.N(patience/3)
 }
 
 // EndRadioWaits makes due what is being gathered for a packet radio, and reports whether there is any.

@@ -106,7 +106,7 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 		rc.NoteIndex(t, name, r)
 		var wait time.Duration
 		if kind == content.TypeRead && r.Burn == 0 {
-			wait = radioWait(rc.epochs, n.At, r.Prec)
+			wait = radioWait(rc.epochs, n.At, r.Prec, 0)
 		}
 		rc.oweWithin(t, r.Sealed.Epoch, what, wait)
 	}

@@ -75,7 +75,8 @@ type Note struct {
 	Kind envelope.Type // the kind of receipt, as in content.Tick
 	At   envelope.Ref  // the message to confirm
 	Prec bundle.Precedence
-	Size int64 // the message's size in bytes
+	Size int64         // the message's size in bytes
+	Age  time.Duration // from its writing to its arrival; only for a delivery receipt
 }
 
 // usedIn reports whether the messages of an epoch (the period of one key) are confirmed by
@@ -99,7 +100,7 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 		wait = 0
 	}
 	if wait < RadioPatience {
-		wait = max(wait, radioWait(ts.below.Epochs, n.At, n.Prec))
+		wait = max(wait, radioWait(ts.below.Epochs, n.At, n.Prec, n.Age))
 	}
 	if n.Kind == content.KindFetched {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))

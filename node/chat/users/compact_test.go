@@ -119,6 +119,19 @@ func TestReadReceiptsAreGatheredForARadio(t *testing.T) {
 	})
 }
 
+func TestALateMessageShortensTheWaitOfItsReceipt(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.plugIn("ABC")
+		q.create(false, "BC")
+		q.meetFor(11 * time.Minute)
+		m := q.says("A", "moving")
+		q.rest(10 * time.Minute)
+		q.wantTexts("BC")
+		q.meetFor(6 * time.Minute)
+		q.one("A").wantState(m.ID, chat.StateDelivered)
+	})
+}
+
 func TestReceiptsDoNotWaitForARadioThatNobodyNeeds(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		q.plugIn("ABC")
