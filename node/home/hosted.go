@@ -35,6 +35,7 @@ type NewUser struct {
 	Password []byte
 	Roster   *roster.Roster       // the network's members, for checking that the name is free; nil skips the check
 	NamedBy  *identity.PrivateKey // signs the name; if nil, the user's new device does
+	Now      time.Time            // when the device's lease begins; if zero, with the user's certificate
 }
 
 // Host adds a certified user to this node: it creates a device key, stores the keystore (the
@@ -82,7 +83,11 @@ func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u 
 		return device{}, fmt.Errorf("home: seal keys: %w", err)
 	}
 	leaf := u.Chain.Leaf()
-	d, sealed, err := certifyDevice(ctx, network, u, DeviceEnd(leaf.NotBefore, leaf))
+	begin := leaf.NotBefore
+	if u.Now.After(begin) {
+		begin = u.Now
+	}
+	d, sealed, err := certifyDevice(ctx, network, u, DeviceEnd(begin, leaf))
 	if err != nil {
 		return device{}, err
 	}

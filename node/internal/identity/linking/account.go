@@ -78,7 +78,7 @@ func (d Deps) host(ctx context.Context, g *grant, password []byte) (user identit
 		return user, nil, false, errUnknown
 	}
 	defer d.Published()
-	created, err = d.ensureDevice(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password})
+	created, err = d.ensureDevice(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password, Now: d.Now()})
 	if err != nil {
 		return user, nil, false, err
 	}
