@@ -142,6 +142,31 @@ func TestNotByItself(t *testing.T) {
 	}
 }
 
+// An expired link must not take an account over by itself, since its use can be backdated.
+func TestAnExpiredResetWaitsForAnAdmin(t *testing.T) {
+	const lease = 24*time.Hour + identity.ProvisionalGrace
+	o := newOffice(t)
+	id := sha256.Sum256([]byte("bravo"))
+	old := o.issue(o.admin.Key, identity.Certificate{Class: identity.ClassUser, Subject: id[:16], Key: key("old").Public()}, roster.UserLease)
+	must(t, 0, o.tell([]roster.Object{roster.Certificate(identity.Chain{old, o.admin.Cert})}))
+	o.redeem("bravo", "new", 0, lease)
+	if _, found := o.roster.ExpiredReset(old.UserID()); found {
+		t.Error("a fresh reset counts as expired")
+	}
+	o.pass(lease + time.Hour)
+	o.renew(Done{Nodes: 1})
+	if got, err := o.certifier.Serve(o.admin); err != nil || got.Users != 0 {
+		t.Errorf("the admin key certified %+v, %v, want no user", got, err)
+	}
+	if got := Troubles(o.roster, o.now); len(got) != 1 || got[0].Why != whyReset {
+		t.Errorf("troubles = %+v, want the reset", got)
+	}
+	e, err := (&Office{Deps: Deps{Roster: o.roster}}).findEnrolment(old.UserID().String())
+	if err != nil || len(e.Users) != 1 || e.Users[0].Key != key("user new").Public() {
+		t.Errorf("an admin can accept %d keys, %v, want the new one", len(e.Users), err)
+	}
+}
+
 // A clock that stands in another year issues nothing, until somebody vouches
 // for it or the date has gone on for days.
 func TestWrongYear(t *testing.T) {

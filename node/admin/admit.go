@@ -39,7 +39,7 @@ func (o *Office) finalCertificates(a home.Signer, e roster.Enrolment, users, nod
 func (o *Office) Enrolments(context.Context) ([]Enrolment, error) {
 	keys := o.Home.HostedKeys()
 	var out []Enrolment
-	for _, e := range o.Roster.Enrolments() {
+	for _, e := range o.pendingEnrolments() {
 		x := Enrolment{Subject: identity.UserID(e.Subject).String(), Name: e.Name, State: EnrolmentWaiting, Ends: e.Delegate.NotAfter}
 		for _, c := range e.Users {
 			x.Users = append(x.Users, Enrolled{ID: keyName(c.Key), Here: slices.Contains(keys, c.Key)})
@@ -58,6 +58,23 @@ func (o *Office) Enrolments(context.Context) ([]Enrolment, error) {
 	return out, nil
 }
 
+// pendingEnrolments lists the open join links, and the resets that have expired unconfirmed.
+func (o *Office) pendingEnrolments() []roster.Enrolment {
+	out := o.Roster.Enrolments()
+	for _, u := range o.Roster.Users() {
+		if e, found := o.Roster.ExpiredReset(u.ID); found {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// hostsExpiredReset reports whether a user's keys on this node are new ones that have expired unconfirmed.
+func (o *Office) hostsExpiredReset(user identity.UserID) bool {
+	e, _ := o.Roster.ExpiredReset(user)
+	return slices.ContainsFunc(e.Users, func(c identity.Certificate) bool { return slices.Contains(o.Home.HostedKeys(), c.Key) })
+}
+
 // keyName formats a key's id for reading aloud, as 16 hexadecimal digits.
 func keyName(k identity.PublicKey) string {
 	id := k.ID()
@@ -73,6 +90,9 @@ func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
 	}
 	if credentials.LimitedToken(ctx) && (len(e.Users) > 1 || len(e.Nodes) > 1) {
 		return Admitted{}, credentials.NotByToken("decide who owns a join link that was used twice")
+	}
+	if _, expired := o.Roster.ExpiredReset(e.Subject); expired && credentials.LimitedToken(ctx) {
+		return Admitted{}, credentials.NotByToken("give a user new keys")
 	}
 	users, nodes, err := chooseCertificates(e, q)
 	if err != nil {
@@ -92,7 +112,7 @@ func (o *Office) findEnrolment(who string) (found roster.Enrolment, err error) {
 		return identity.UserID(e.Subject).String() == who || typed.SameName(e.Name, who)
 	}
 	var ids []string
-	for _, e := range slices.Concat(o.Roster.Enrolments(), o.undecidedEnrolments()) {
+	for _, e := range slices.Concat(o.pendingEnrolments(), o.undecidedEnrolments()) {
 		id := identity.UserID(e.Subject).String()
 		if !matches(e) || len(e.Users)+len(e.Nodes) == 0 {
 			continue

@@ -23,6 +23,7 @@ const (
 	WhyNoRenewer Why = "no_renewer" // no node may renew certificates yet; entering the admin password allows the admin's node to
 	WhyAway      Why = "away"       // the node that renews certificates has been out of contact, or does not trust its clock
 	WhyLogin     Why = "login"      // the user has not logged in for two months
+	whyReset     Why = "reset"      // a user's new keys have expired unconfirmed, so an admin must decide
 )
 
 // An Ending describes a certificate that expires soon or has expired.
@@ -64,6 +65,10 @@ func Endings(r *roster.Roster, now time.Time) (out []Ending) {
 		}
 	}
 	for _, u := range r.Users() {
+		if e, found := r.ExpiredReset(u.ID); found {
+			out = append(out, Ending{Kind: identity.ClassUser.String(), ID: u.ID.String(), Name: u.Name, Ends: e.Delegate.NotAfter, Why: whyReset})
+			continue // the devices are those of the replaced key
+		}
 		var last time.Time
 		for _, d := range r.Devices(u.ID) {
 			if end := d.Chain.Leaf().NotAfter; end.After(last) {

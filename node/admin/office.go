@@ -251,7 +251,7 @@ func (o *Office) Warnings() (codes []string) {
 	}
 	for _, id := range users {
 		switch u, ok := o.Roster.User(id); {
-		case ok && u.Until.Before(now):
+		case ok && u.Until.Before(now), o.hostsExpiredReset(id):
 			codes = append(codes, "user_expired")
 		case ok && u.Until.Before(soon):
 			codes = append(codes, "user_ends")

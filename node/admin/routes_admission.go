@@ -79,7 +79,7 @@ type Expiry struct {
 	ID   string // the user's, or the node's
 	Name string
 	Ends time.Time
-	Why  string // guest, conflict, no_renewer, away, login
+	Why  string // guest, conflict, no_renewer, away, login, reset
 }
 
 // endingHints explains each value of Why to the admin, with the remedy.
@@ -89,6 +89,7 @@ var endingHints = map[string]string{
 	"no_renewer": "automatic renewal is not enabled yet: type the admin password once on the admin's node (outrider admit renew)",
 	"away":       "the admin's node renews it after a contact or a sync by USB drive; check that it is up, and after months in storage confirm today's date there (outrider clock confirm)",
 	"login":      "the user has not logged in for two months; the next login renews it",
+	"reset":      "the user's new keys expired before an admin's node confirmed them, so the old keys count again: compare the key with the one that outrider admit list marks on their node, then outrider admit accept NAME",
 }
 
 // An Acceptance is a request to confirm an enrolment. If the join link was used more than once,
@@ -121,7 +122,7 @@ func (a adminRoutes) add(t *httpd.Table) {
 			"(`user`, `node`, `compliance` or `device`), the user's or node's `id`, `name`, `ends`, `why` and `hint`. `hint` " +
 			"says what to do. `why` says why it is not renewed automatically: `guest` (it ends on the day that was set), " +
 			"`conflict`, `no_renewer` (the admin password was not typed on this version), `away` (the admin's node was not " +
-			"met) or `login` (the user has not logged in for two months).",
+			"met), `login` (the user has not logged in for two months) or `reset` (new keys have expired unconfirmed).",
 	})
 	t.Handle("POST /v1/network/enrolments/accept", httpd.Admins, a.accept).Describe(httpd.Doc{
 		Summary: "Accept enrolments", Request: wire.AdminCall{}, Response: wire.Admitted{}, Status: 201,

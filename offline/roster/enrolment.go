@@ -2,6 +2,7 @@ package roster
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,6 +54,27 @@ func (r *register) enrolment(issuer identity.Chain) (e Enrolment, open bool) {
 	e.Users = r.redeemedUsers(d)
 	e.Nodes = r.redeemedNodes(d)
 	return e, len(e.Users) > 0 || len(e.Nodes) > 0 || !r.spent(d)
+}
+
+// ExpiredReset returns the enrolment of a user's new keys if they have expired unconfirmed, so that
+// an earlier key counts again. They are not among the Places, and so are never confirmed
+// automatically: their dates do not prove that the link was used in time.
+func (r *register) ExpiredReset(id identity.UserID) (e Enrolment, found bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, o := range r.state.newest(id, r.state.stands) {
+		if !o.chain.Provisional() || o.chain[1].Guest() || !errors.Is(r.inTime(o.chain), identity.ErrExpired) {
+			return Enrolment{}, false
+		}
+		e.Delegate = o.chain[1]
+		e.Users = append(e.Users, o.cert)
+	}
+	if len(e.Users) == 0 || len(r.current(id)) == 0 {
+		return Enrolment{}, false
+	}
+	e.Subject = id
+	e.Name = r.nameOf(id)
+	return e, true
 }
 
 // spent reports whether final certificates have closed the ticket d, so that it can certify
