@@ -55,8 +55,7 @@ func (s *state) namesakes(ids []identity.KeyID, isTarget func(identity.PublicKey
 
 // keyRevoked reports whether a valid revocation applies to key.
 func (s *state) keyRevoked(key identity.PublicKey) bool {
-	id := key.ID()
-	if !s.revoked[id] {
+	if len(s.revoked) == 0 || !s.revoked[key.ID()] { // a key's id costs a hash
 		return false
 	}
 	for _, by := range s.revokers {
