@@ -223,7 +223,7 @@ func (m *model) checkRoom(f *findings) {
 			}
 		}
 		for _, o := range m.remaining() {
-			if !u.view.hasMember(o) {
+			if !u.view.hasMember(o) || m.missedRoom(o) {
 				continue
 			}
 			if a, b := describe(u.view.room), describe(o.view.room); a != b {
@@ -233,6 +233,12 @@ func (m *model) checkRoom(f *findings) {
 			}
 		}
 	}
+}
+
+// missedRoom tells whether the room's creation has expired before it reached a member. The next message must bring it.
+func (m *model) missedRoom(u *user) bool {
+	written := slices.ContainsFunc(m.mail, func(l *mail) bool { return l.inRoom && !l.over() })
+	return len(u.view.room.Members) == 0 && m.created.reached[u] == 0 && time.Since(m.begin) > m.preset.MaxDelay() && !written
 }
 
 func describe(r wire.Room) string {
@@ -314,5 +320,5 @@ func (m *model) unarchived() (f findings) {
 func (l *mail) untraceable(archive *user) bool {
 	kept := func(u *user) bool { return !u.lost && u.view.has(l) }
 	lostAgain := len(archive.restores) > 0 || !slices.ContainsFunc(l.to, kept)
-	return l.by.rolledBack(l.at) && !l.heldBy(archive) && lostAgain
+	return (l.by.lost || l.by.rolledBack(l.at)) && !l.heldBy(archive) && lostAgain
 }

@@ -104,9 +104,24 @@ func (m *model) checkClaims() {
 	m.checkTraffic()
 }
 
+// unobserved tells whether a TAK client can be keeping a user's keys unlocked. The next login tells what has arrived.
+func (u *user) unobserved() bool { return u.bridge && u.token == "" }
+
+// noteUnobserved records who can have received a message since the last look at their node.
+func (m *model) noteUnobserved() {
+	for _, l := range m.mail {
+		for _, u := range l.to {
+			if u.unobserved() && u.running() != nil && !slices.Contains(l.unobserved, u) {
+				l.unobserved = append(l.unobserved, u)
+			}
+		}
+	}
+}
+
 func (m *model) checkStatus(l *mail, u *user) {
-	unobserved := u.bridge && u.token == "" // a TAK client can keep the keys unlocked; the next login tells
-	if unobserved || l.damaged[u] || !m.entitled(l, u) {
+	dataLost := u.forgot(l.at) || u.moved > l.at
+	unknowable := dataLost && slices.Contains(l.unobserved, u)
+	if u.unobserved() || unknowable || l.damaged[u] || !m.entitled(l, u) {
 		return
 	}
 	if l.confirmed[u] > 0 && l.stored[u] == 0 {

@@ -35,6 +35,7 @@ func (m *model) look(u *user) {
 	before := u.view
 	clear(u.copies)
 	u.view = view{revoked: session.Revoked != wire.Time{}, messages: map[string]wire.Message{}}
+	u.view.expired = m.newKeyExpired(u)
 	for _, r := range notices.Refused {
 		switch {
 		case r.Code == "unsent" && len(u.newKeys) > 0:

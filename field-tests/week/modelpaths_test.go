@@ -47,7 +47,12 @@ func (m *model) reaches(from, to *user, what load) bool {
 
 // inTouch tells whether two people are logged in and a way between them works.
 func (m *model) inTouch(a, b *user, what load) bool {
-	return a.token != "" && b.token != "" && m.reaches(a, b, what)
+	return a.token != "" && b.token != "" && m.reaches(a, b, what) && !m.awaitsAdmin(a, what) && !m.awaitsAdmin(b, what)
+}
+
+// awaitsAdmin tells whether a person's new keys have expired, and no admin who could confirm them is within reach.
+func (m *model) awaitsAdmin(u *user, what load) bool {
+	return u.view.expired && !slices.ContainsFunc(m.users[:admins], func(admin *user) bool { return m.reaches(u, admin, what) })
 }
 
 // united tells whether everybody who has a node is in touch.

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
+	"outrider/mesh/identity"
 	"outrider/node"
 	"outrider/node/api/wire"
 	"outrider/node/home"
@@ -136,6 +139,34 @@ func (m *model) confirmNewKeys() {
 		}
 	}
 	m.pass(contact)
+}
+
+// newKeyExpired tells whether a person's new keys can have expired unconfirmed, and their node warns of it.
+func (m *model) newKeyExpired(u *user) bool {
+	if len(u.newKeys) == 0 || time.Since(m.begin) < identity.ProvisionalGrace {
+		return false
+	}
+	var status wire.Status
+	m.must(u.operate("GET /v1/status", nil, &status))
+	return slices.ContainsFunc(status.Warnings, func(w wire.Warning) bool { return w.Code == "user_expired" })
+}
+
+// acceptExpiredResets has the admins do what their list of expired certificates advises.
+func (m *model) acceptExpiredResets() {
+	for _, admin := range m.hosts[:admins] {
+		if m.done["newkey"] == 0 || !m.usable(admin) {
+			continue
+		}
+		var list wire.Enrolments
+		m.must(admin.operate("GET /v1/network/enrolments", nil, &list))
+		for _, e := range list.Endings {
+			if e.Why == "reset" {
+				m.trace("%s accepts the new keys of %s", admin.name, e.Name)
+				m.must(admin.operate("POST /v1/network/enrolments/accept", wire.AdminCall{Who: e.ID, AdminPassword: adminPassword}, nil))
+				return // the other admin may hear of it
+			}
+		}
+	}
 }
 
 // printSheet notes what is needed if the person's node is lost.

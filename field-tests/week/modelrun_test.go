@@ -72,6 +72,7 @@ func (m *model) run(sc script) {
 func (m *model) step(s step) error {
 	m.now++
 	synctest.Wait()
+	m.noteUnobserved()
 	err := operations[s.op](m, m.users[s.who], s.arg)
 	if checkOperations[s.op] == nil {
 		m.changed = time.Now()
@@ -132,7 +133,8 @@ func (m *model) writeAgain() {
 			continue
 		}
 		m.must(m.step(step{op: "send", who: who, arg: next.name[:1]}))
-		if (i == 0 || !m.steady(u) || u.wrongClock) && u.view.hasMember(u) && len(u.view.room.Members) > 1 {
+		needed := i == 0 || !m.steady(u) || u.wrongClock || slices.ContainsFunc(left, m.missedRoom)
+		if needed && u.view.hasMember(u) && len(u.view.room.Members) > 1 {
 			m.must(m.step(step{op: "say", who: who, arg: "-"}))
 		}
 	}
@@ -181,6 +183,7 @@ func (m *model) settle(stage string) {
 	m.now++
 	start := time.Now()
 	wait := func(waited time.Duration) time.Duration {
+		m.acceptExpiredResets()
 		m.approve()
 		return min(2*time.Second+waited/3, 2*time.Minute)
 	}

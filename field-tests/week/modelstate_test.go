@@ -84,6 +84,7 @@ type rollback struct{ backup, at int }
 // A view is what a user is shown.
 type view struct {
 	revoked    bool
+	expired    bool                    // their new keys were not confirmed in time, and their node says so
 	messages   map[string]wire.Message // by mark
 	heldBack   []string                // senders
 	unknownKey bool                    // mail is held back whose sender cannot be named
@@ -112,6 +113,7 @@ type mail struct {
 	confirmed  map[*user]int     // when the sender first saw it as delivered to them
 	knownShown map[*user]int     // when the sender first saw that their phone has it
 	erased     map[*user]int     // when they saw it burned, deleted, recalled or expired
+	unobserved []*user           // who can have received it while logged out
 	recalled   *fact
 	approved   int // when the sender agreed to send it to a new key
 	isFile     bool
