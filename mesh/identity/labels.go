@@ -214,6 +214,14 @@ const (
 	LabelGatewayShare Label = "gateway-share" // SHA-256 prefix of a gateway and a tag
 )
 
+// The notes by which nodes tell each other the time (node/internal/timekeeper/nettime).
+const (
+	DomainTime Domain = "time-note" // by a node
+
+	LabelTimeTag  Label = "time-tag"  // HMAC prefix
+	LabelTimeSeal Label = "time-seal" // from a control key
+)
+
 // What a node and an archive user's device derive from their shared secret (node/internal/admin/archivefeed).
 const (
 	LabelFeedSeal  Label = "archive-feed-seal"  // from the shared secret

@@ -70,10 +70,14 @@ type Clock struct {
 	followed bound   // a claim of this run that the local clock has not reached
 	under    Voucher // who raised the highest of them
 	by       Voucher // the best of those who agreed with now()
-	sourced  bool    // NTP, GPS or the operator is among them
+	sourced  bool    // NTP, GPS, the operator or the network's time is among them
 
-	shift   time.Duration // from the local clock to a GPS receiver that contradicts it
-	shifted time.Time     // the reading at which that was measured
+	confirmedBy Basis // which of those, while sourced is set
+	hardware    uint8 // hardwareUnknown, hardwareStopped or hardwareRan
+
+	shift      time.Duration // from the local clock to the time that stands in for it
+	shifted    time.Time     // the reading at which that was measured
+	shiftByGPS bool          // that time is an unconfirmed GPS receiver's
 
 	created time.Time                     // of the network
 	claims  map[identity.KeyID]time.Time  // each admin's latest date
@@ -102,11 +106,10 @@ func (c *Clock) Now() time.Time {
 	return later(c.read(c.now())).UTC()
 }
 
-// read returns the local clock and the floor at a reading. A receiver's time stands in
-// for the local clock until somebody sets that.
+// read returns the local clock and the floor at a reading. The local clock includes its shift.
 func (c *Clock) read(now time.Time) (wall, lowest time.Time) {
 	wall = now.Round(0)
-	if c.shift != 0 && (wall.Sub(c.shifted.Round(0))-now.Sub(c.shifted)).Abs() <= agreement {
+	if c.isShifted(now) {
 		wall = wall.Add(c.shift)
 	}
 	return wall, later(c.floor.on(now), c.followed.on(now))
@@ -142,7 +145,7 @@ func (c *Clock) voucher(wall, lowest time.Time) Voucher {
 	return c.by
 }
 
-// certain reports whether the word of NTP, GPS or the operator still holds.
+// certain reports whether the word of NTP, GPS, the operator or the network still holds.
 func (c *Clock) certain(now time.Time) bool {
 	return c.sourced && c.voucher(c.read(now)) != VouchedNot
 }
@@ -239,7 +242,8 @@ func (c *Clock) observe(signer identity.KeyID, signed time.Time) {
 func (c *Clock) reach(signed, now time.Time) time.Time {
 	wall, lowest := c.read(now)
 	if signed.Sub(wall) <= agreement {
-		if wall.Sub(signed) <= agreement {
+		mayHaveStopped := c.hardware == hardwareStopped && !c.followsReceiver(now)
+		if wall.Sub(signed) <= agreement && !mayHaveStopped {
 			if c.voucher(wall, lowest) == VouchedNot {
 				c.by, c.sourced = VouchedNot, false // they spoke before the clock was set
 			}
@@ -265,15 +269,16 @@ func (c *Clock) weigh(now time.Time) {
 		if date.Sub(lowest) > agreement {
 			c.refuted = date
 		}
-	case lowest.Sub(wall) >= agreement || c.outvoted(wall):
+	case lowest.Sub(wall) >= agreement || c.outvoted(wall, lowest):
 		c.followed, c.under = bound{date, now, signer}, VouchedAdmin
 	}
 }
 
 // outvoted reports whether two admins, or most users and at least two, are ahead of
 // the local clock. A board without a battery often starts with the time at which it was
-// switched off, which its floor does not give away.
-func (c *Clock) outvoted(wall time.Time) bool {
+// switched off, which its floor does not give away. Users do not outvote a clock that is
+// trusted or ran while off, because they may date their prekeys by that one admin's time.
+func (c *Clock) outvoted(wall, lowest time.Time) bool {
 	admins, users := 0, 0
 	for _, t := range c.claims {
 		if t.Sub(wall) > agreement && t.After(c.refuted) {
@@ -285,7 +290,9 @@ func (c *Clock) outvoted(wall time.Time) bool {
 			users++
 		}
 	}
-	return admins >= 2 || users >= 2 && 2*users > len(c.members)
+	isSet := c.hardware == hardwareRan || c.voucher(wall, lowest) != VouchedNot
+	byUsers := !isSet && users >= 2 && 2*users > len(c.members)
+	return admins >= 2 || byUsers
 }
 
 // witness takes the begin of a user's prekey. It can second an admin's date, and
@@ -345,7 +352,10 @@ func (c *Clock) confirm(t, now time.Time) (agrees bool) {
 	if c.proven.on(now).Sub(t) < agreement {
 		c.settle(t, now, VouchedTime)
 		if wall.Sub(t) <= agreement {
-			c.by, c.sourced = VouchedTime, true
+			c.by, c.sourced, c.confirmedBy = VouchedTime, true, BasisSynchronised
+		}
+		if wall.Sub(t).Abs() <= agreement {
+			c.correct(t, now)
 		}
 	}
 	return wall.Sub(t).Abs() <= agreement
@@ -366,7 +376,7 @@ func (c *Clock) Receive(t time.Time) {
 		c.confirm(t, now)
 	case c.certain(now) || c.proven.on(now).Sub(t) >= agreement:
 	default:
-		c.shift, c.shifted = shift, now
+		c.shift, c.shifted, c.shiftByGPS = shift, now, true
 		if t.Sub(wall).Abs() > agreement {
 			c.by, c.sourced = VouchedNot, false
 		}
@@ -396,9 +406,7 @@ func (c *Clock) Overrule(t time.Time) (agrees bool) {
 	if now.Round(0).Sub(t).Abs() > agreement {
 		return false
 	}
-	c.proven = bound{mark: now}
-	c.settle(now, now, VouchedAdmin)
-	c.by, c.sourced = VouchedAdmin, true
+	c.overrule(now, now)
 	return true
 }
 
@@ -440,6 +448,9 @@ type ClockEvidence struct {
 	Highest int64          `cbor:"2,keyasint"`
 	Refuted int64          `cbor:"3,keyasint"`
 	Signer  identity.KeyID `cbor:"4,keyasint"` // on whose word the floor rests
+
+	Hardware uint8 `cbor:"5,keyasint,omitempty"` // whether the local clock ran while the machine was last off
+	Shifted  bool  `cbor:"6,keyasint,omitempty"` // a confirmed time stood in for the local clock
 }
 
 // Evidence returns what to keep with Floor.
@@ -448,6 +459,7 @@ func (c *Clock) Evidence() ClockEvidence {
 	defer c.mu.Unlock()
 	now := c.now()
 	e := ClockEvidence{Proven: c.proven.on(now).Unix(), Highest: c.highest.Unix(), Refuted: c.refuted.Unix(), Signer: c.floor.signer}
+	e.Hardware, e.Shifted = c.hardware, c.isShifted(now) && !c.shiftByGPS
 	if c.followed.on(now).After(c.floor.on(now)) {
 		e.Signer = c.followed.signer
 	}
@@ -464,4 +476,10 @@ func (c *Clock) Restore(e ClockEvidence, signs func() bool) {
 	c.highest, c.refuted = later(c.highest, time.Unix(e.Highest, 0)), later(c.refuted, time.Unix(e.Refuted, 0))
 	c.proven.raise(time.Unix(e.Proven, 0), now, identity.KeyID{})
 	c.floor.raise(time.Unix(e.Proven, 0), now, identity.KeyID{})
+	c.hardware = e.Hardware
+	if proven := c.proven.on(now); e.Shifted && proven.After(now.Round(0)) {
+		// Nobody has set the local clock. Resume where the last run ended, as a stopped clock does.
+		c.correct(proven, now)
+		c.hardware = hardwareStopped
+	}
 }
