@@ -90,12 +90,12 @@ func (n *member) newLinking() *linking.Service {
 
 func (n *member) obligations() obligations.Service {
 	within := func(user identity.UserID) time.Duration { return n.guard.Rules(user).ConfirmWithin }
-	return obligations.Service{Now: n.clock.Now, Session: n.session, ConfirmWithin: within}
+	return obligations.Service{Now: n.clock.Shown, Session: n.session, ConfirmWithin: within}
 }
 
 func (n *member) newPocket() *pocket.Service {
 	return pocket.New(pocket.Deps{
-		Now: n.clock.Now, OffBy: n.guard.SetBy, Silent: func() bool { return len(n.silence.List()) > 0 },
+		Now: n.clock.Shown, OffBy: n.guard.SetBy, Silent: func() bool { return len(n.silence.List()) > 0 },
 		Obligations: n.obligations(), Reporter: n.tokens.Reporter, Reports: users.NewReports(n.chat),
 		Ringing: func(user identity.UserID) (ids []string) {
 			calls, _ := n.calls.Of(user) // none if calls are off

@@ -31,7 +31,7 @@ func (n *member) adminDeps() admin.Deps {
 		Published: n.control.PublishSoon, NewSecret: n.secrets.Learn, Admit: func() { n.reach.WakeUp() },
 		NameOfNode: func(id identity.NodeID) string { return n.people.NodeName(id) },
 		NameGiven:  func(id identity.NodeID) string { return n.fleet.GivenName(id) },
-		Unlocked:   n.unlocked,
+		Unlocked:   n.unlocked, DeviceTime: n.clock.Latest, RenewalTime: n.clock.LatestSeconded,
 	}
 }
 

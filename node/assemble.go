@@ -43,7 +43,7 @@ func (n *member) assemble(m *home.Membership) error {
 	if err != nil {
 		return fmt.Errorf("node: own certificate: %w", err)
 	}
-	timekeeper.Restore(n.clock, n.store, n.home.IsAdmin)
+	timekeeper.Restore(n.clock, n.systemClock, n.store, n.home.IsAdmin)
 	n.roster = newRoster(n.root, m, n.clock.Clock, n.log)
 	book := federation.NewBook(n.roster, n.clock.Clock, n.log)
 	if err := n.roster.SetOwn(chain); err != nil {
@@ -70,7 +70,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Lanes: lanes, Dial: func() { n.reach.Call() }, Lost: func() { n.reach.Hurry() }, Log: n.log})
 	n.agent = mesh.NewShell(mesh.ShellConfig{
 		Self: n.home.ID(), Store: held, Judge: trust.Judge{Roster: n.roster}, Salt: newest.ReconcileSalt(), Generation: uint64(newest.Generation),
-		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: timekeeper.StrictClock{Clock: n.clock}, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,
+		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: timekeeper.StrictClock{Clock: n.clock}, TimeOff: n.clock.TimeOff, WallCertain: n.clock.ShownTrusted,
 		Want: func(id identity.NodeID) bool { return n.reach.Want(id) }, Live: n.bus,
 	})
 	n.control, err = control.Open(control.Deps{
@@ -96,7 +96,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	}
 	links.Lanes = lanes
 	n.reach, err = reach.New(links, reach.Member{
-		Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: n.peerName, Tell: n.hub.Link, Vouched: n.roster.HeardOfNode,
+		Store: n.store, Now: n.clock.Shown, Serve: n.serveLink, Linked: n.linked, NameOf: n.peerName, Tell: n.hub.Link, Vouched: n.roster.HeardOfNode,
 		Broadcast: n.agent, Trust: n.neighbours(), Demands: calls.Demands(n.bus),
 	})
 	if err != nil {
@@ -105,7 +105,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	n.post = mail.New(mail.Deps{
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() }, Gateway: func() chat.Gateway { return n.coreAccess().Best() },
-		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Now, Log: n.log,
+		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Shown, Log: n.log,
 		Witnesses: func(readers []identity.NodeID) []routing.Witness { return n.unit.Witnesses(readers) },
 	})
 	n.store.Blobs().OnDamage(n.post.LeavesLost)
@@ -159,9 +159,11 @@ func (n *member) assembleOperations() {
 	}
 	n.time = &timekeeper.Keeper{
 		Clock: n.clock, Home: n.home, Store: n.store, Roster: n.roster, Rules: n.rules, Agent: n.agent, Control: n.control, Reach: n.reach, Chat: n.chat, Log: n.log,
+		SystemClock: n.systemClock,
 	}
+	n.netTime = n.newNetTime()
 	n.monitor = &monitor.Member{
-		Reach: n.reach, Process: n.process, Settings: n.cfg, Clock: n.clock, Store: n.store, Disk: n.disk, Roster: n.roster, Rules: n.rules, Admin: n.admin,
+		Reach: n.reach, Process: n.process, Settings: n.cfg, Clock: n.clock, Time: n.netTime, Store: n.store, Disk: n.disk, Roster: n.roster, Rules: n.rules, Admin: n.admin,
 		Agent: n.agent, Core: n.core, Drives: n.drives, Chat: n.chat, Calls: n.calls, Bridge: n.bridge, NameOf: n.peerName,
 		Cloned: func() bool { return n.near.Cloned() || n.fleet.Cloned() },
 		Radios: n.radios.Overview, Silences: n.silence.List,

@@ -17,7 +17,7 @@ import (
 // newCalls creates the service for voice and video calls.
 func (n *member) newCalls() *calls.Calls {
 	return calls.New(calls.Deps{
-		Settings: n.cfg, Node: n.home.ID(), Hosted: n.home.Accounts.Users, Now: n.clock.Now, Log: n.log,
+		Settings: n.cfg, Node: n.home.ID(), Hosted: n.home.Accounts.Users, Now: n.clock.Shown, Log: n.log,
 		Bus: n.bus, Roster: n.people, Policies: n.rules, Seated: n.hub.Seated,
 		Changed: func(c calls.Call) {
 			n.hub.Call(c)

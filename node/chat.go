@@ -65,7 +65,7 @@ func (n *member) newTyping() *typing.Signs {
 }
 
 func (n *member) newLiveShares() *live.Shares {
-	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log, Time: n.clock.Receive, Unlocked: n.chat.Unlocked()})
+	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Shown, Log: n.log, Time: n.clock.Receive, Unlocked: n.chat.Unlocked()})
 }
 
 func (n *member) takDeps() tak.Deps {

@@ -38,6 +38,7 @@ import (
 	"outrider/node/internal/messaging/textbridge"
 	"outrider/node/internal/monitor"
 	"outrider/node/internal/timekeeper"
+	"outrider/node/internal/timekeeper/nettime"
 	"outrider/node/internal/transport/gateway"
 	"outrider/node/internal/transport/packetradio"
 	"outrider/node/live"
@@ -104,6 +105,7 @@ type member struct {
 	rotation    *trust.Rotation
 	revocations *trust.Revocations
 	time        *timekeeper.Keeper
+	netTime     *nettime.Service
 	drives      *stick.Host // syncs with USB drives
 	monitor     *monitor.Member
 }
@@ -167,6 +169,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.guard.Run(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.time.Watch(ctx) })
+	g.Go(func() error { return n.netTime.Run(ctx) })
 	g.Go(func() error { return n.audit.Run(ctx) })
 	g.Go(func() error { return n.feed.Run(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })

@@ -18,6 +18,7 @@ import (
 	"outrider/node/internal/directory"
 	"outrider/node/internal/identity/trust"
 	"outrider/node/internal/monitor"
+	"outrider/node/internal/timekeeper/nettime"
 	"outrider/node/internal/transport/gateway"
 	"outrider/node/reach"
 	"outrider/node/uplink"
@@ -123,7 +124,7 @@ func (n *member) newUplink() *uplink.Uplink {
 	return uplink.New(uplink.Deps{
 		Settings: n.cfg.Core, Folder: n.home.Place(), Self: n.home.ID(), Preset: n.root.Preset(), Started: n.started, Agent: n.agent, Unit: n.unit,
 		Secret:  func() identity.NetworkSecret { return n.roster.Secrets()[0] },
-		Now:     n.clock.Now,
+		Now:     n.clock.Shown,
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
 		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, PolicyChanged: n.rules.Changed, Urgent: n.roster.Urgent,
@@ -137,8 +138,26 @@ func (n *member) newGateways() *gateway.Service {
 		Key: n.home.Key(), Preset: n.root.Preset(), Agent: n.agent, Trust: n.neighbours(), Secrets: n.roster.Secrets, Roster: n.conditions.Next,
 		Member:  func(id identity.NodeID) bool { _, ok := n.roster.Node(id); return ok },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
-		OnLinks: n.onLinks, Now: n.clock.Now, Wake: n.reach.News, Log: n.log,
+		Local:   func(tag identity.Tag) bool { return n.netTime.StaysInUnit(tag) },
+		OnLinks: n.onLinks, Now: n.clock.Shown, Wake: n.reach.News, Log: n.log,
 	})
+}
+
+func (n *member) newNetTime() *nettime.Service {
+	core, _ := n.core.Backhaul().(nettime.Core)
+	return nettime.New(nettime.Deps{
+		Key: n.home.Key(), Clock: n.clock, Roster: n.roster, Agent: n.agent, Core: core, Neighbours: n.inContact, Wake: n.reach.News, Moved: n.time.Settled, Log: n.log,
+	})
+}
+
+// inContact lists the nodes with which this one has a link or shares a radio channel.
+func (n *member) inContact() (nodes []identity.NodeID) {
+	for _, nb := range n.agent.Neighbours() {
+		if nb.Peer != uplink.CoreNode && nb.Addr != mesh.StickAddr {
+			nodes = append(nodes, nb.Peer)
+		}
+	}
+	return nodes
 }
 
 // onLinks lists the nodes that mail reaches over links: the linked ones, and the members of the

@@ -18,7 +18,7 @@ func (n *member) newPanel() *panel.Panel {
 			_, err := n.chat.OpenKeys(ctx, user, password)
 			return err
 		},
-		Clock:     &panel.Clock{Evidence: n.clock, Now: n.around.Now, Helper: helper, Confirm: n.time.Confirm, Hardened: n.guard.LimitsTokens},
+		Clock:     &panel.Clock{Evidence: n.clock, Now: n.clock.Shown, Helper: helper, Confirm: n.time.Set, Hardened: n.guard.LimitsTokens},
 		Equipment: &panel.Equipment{Dev: "/dev", Radios: n.radios, GPS: n.where, Settings: n.box.Editor},
 		Backups:   &panel.Backups{Home: n.home, Version: n.version, NewKey: n.standby().BackupKey, Log: n.log},
 	}

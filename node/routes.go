@@ -126,7 +126,7 @@ func (n *member) routes() httpd.Table {
 		stick.HandOverRoutes(n.unit.Drives(n.home.Place("drive-keys")).Exchange),
 		tak.Routes(n.bridge),
 		textbridge.Routes(n.texts),
-		timekeeper.Routes(n.time.Confirm),
+		timekeeper.Routes(n.time.Confirm, n.netTime.Phone),
 		typing.Routes(n.typing.Type),
 		uplink.Routes(n.coreAccess()),
 	)

@@ -48,7 +48,7 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 	err = kdf.Series(ctx, len(in.People), func(ctx context.Context, i int) error {
 		p := in.People[i]
 		q := q
-		now := time.Now()
+		now := k.now()
 		q.User, q.Guest = newUserID(), p.Guest
 		join, err := newTicket(m, a, q, now, roundUpToMinute(now.Add(q.TTL)))
 		if err != nil {

@@ -75,6 +75,8 @@ type CertifierDeps struct {
 	Certain func() bool              // reports whether the clock is trusted
 	Here    func() []identity.UserID // lists this node's users, who share its clock; may be nil
 	Publish func([]roster.Object) error
+
+	RenewalTime func() time.Time // replaces Now in Renew, whose certificates move no clock; may be nil
 }
 
 // Done counts the users and nodes that were certified.
@@ -95,6 +97,9 @@ type Certifier struct {
 
 // NewCertifier returns a Certifier.
 func NewCertifier(d CertifierDeps) *Certifier {
+	if d.RenewalTime == nil {
+		d.RenewalTime = d.Now
+	}
 	return &Certifier{deps: d, issued: map[string]bool{}, firstSeen: map[string]time.Duration{}}
 }
 
@@ -106,7 +111,7 @@ func (d *Certifier) Serve(s home.Signer) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	full := May(s, identity.RoleAdmin) == nil
-	return d.serve(s, func(p roster.Place, now time.Time) bool {
+	return d.serve(s, d.deps.Now(), func(p roster.Place, now time.Time) bool {
 		return p.Provisional || p.Inherited && full || p.Ends.Before(now.Add(RenewAhead))
 	})
 }
@@ -117,7 +122,7 @@ func (d *Certifier) Serve(s home.Signer) (Done, error) {
 func (d *Certifier) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now := d.deps.Now()
+	now := d.deps.RenewalTime()
 	if !d.clockPlausible(now, node.Public().ID()) {
 		return Done{}, nil
 	}
@@ -128,7 +133,7 @@ func (d *Certifier) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 	if err := d.publishAhead(s.Cert, currentCertificate(a.Admin, now)); err != nil || !s.Cert.Renews() {
 		return Done{}, err
 	}
-	return d.serve(s, d.dueAutomatically)
+	return d.serve(s, now, d.dueAutomatically)
 }
 
 // publishAhead publishes the given pre-signed certificates, unless the roster already has one
@@ -184,8 +189,7 @@ func (d *Certifier) clockPlausible(now time.Time, self identity.KeyID) bool {
 
 // serve certifies the users and nodes that isDue selects. It skips conflicts, which an admin
 // must resolve, and guests, whose end date is fixed.
-func (d *Certifier) serve(s home.Signer, isDue func(roster.Place, time.Time) bool) (done Done, err error) {
-	now := d.deps.Now()
+func (d *Certifier) serve(s home.Signer, now time.Time, isDue func(roster.Place, time.Time) bool) (done Done, err error) {
 	var objects []roster.Object
 	var replaced []string
 	for _, p := range d.deps.Roster.Places() {

@@ -311,7 +311,7 @@ func (a *Accounts) prepareByAdmin(ctx context.Context, q NewCode) (*setupCode, e
 	if err != nil {
 		return nil, err
 	}
-	now := time.Now()
+	now := o.Clock.Now()
 	u, err := certifyUser(o.Home.Network().ID, by, id, identity.Certificate{
 		Generation: old.Generation + 1, NotBefore: now.Add(-Backdate), NotAfter: now.Add(roster.UserLease),
 	})

@@ -30,22 +30,29 @@ type Devices struct {
 
 // signedAhead holds the device certificates that were signed at a user's login.
 type signedAhead struct {
-	at    time.Time // time of signing; the session opens a moment later
+	at    time.Time // monotonic time of signing; the session opens a moment later
 	certs []identity.Certificate
 }
 
 var _ chat.Renewer = (*Devices)(nil)
+
+func (d *Devices) now() time.Time {
+	if d.DeviceTime == nil {
+		return d.Clock.Now()
+	}
+	return d.DeviceTime()
+}
 
 // RenewDevice renews a device certificate in two cases: the certificate expires within 30 days,
 // or it depends on a provisional user certificate although the user now has a final one.
 // RenewDevice does nothing if the new certificate would not outlast the old one, as when the
 // user's own certificate is about to expire.
 func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, password []byte, keys chat.Keys) (chat.Keys, error) {
-	if len(keys.Chain) == 0 || d.Clock.Suspect() {
+	if len(keys.Chain) == 0 {
 		return keys, nil
 	}
 	leaf := keys.Chain.Leaf()
-	now := d.Clock.Now()
+	now := d.now()
 	begin := d.deviceBegin(keys.Chain.Leaf())
 	next := d.signAhead(d.Roster.Root().ID(), user, keys, begin.Add(time.Minute), now) // these future certificates begin after the one issued below
 	parents := d.Roster.UserChain(user, keys.User.Public())
@@ -122,7 +129,7 @@ const (
 
 // signAhead signs and remembers a user's future device certificates, and returns them.
 func (d *Devices) signAhead(network identity.NetworkID, user identity.UserID, keys chat.Keys, begin, now time.Time) []identity.Certificate {
-	next := signedAhead{at: now}
+	next := signedAhead{at: time.Now()}
 	end := now.Add(home.DeviceLease)
 	for range deviceSteps {
 		c, err := identity.IssueDevice(network, keys.User, keys.Device, identity.Certificate{
@@ -150,7 +157,7 @@ func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, log
 	defer d.mu.Unlock()
 	for user, next := range d.next {
 		if !d.Unlocked(user) {
-			if at.Sub(next.at) > maxLoginTime {
+			if time.Since(next.at) > maxLoginTime {
 				delete(d.next, user)
 			} else {
 				loginPending = true
@@ -171,8 +178,8 @@ func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, log
 // unlocked, just as a login does. It is for keys that were unlocked without the password, so it
 // does not update the keystore.
 func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
-	if len(keys.Chain) > 0 && !d.Clock.Suspect() {
-		d.signAhead(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.Clock.Now())
+	if len(keys.Chain) > 0 {
+		d.signAhead(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.now())
 		d.renewUnlocked()
 	}
 }
@@ -181,7 +188,7 @@ func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
 // expired. It returns true if a login is in progress, in which case the caller should call
 // again soon.
 func (d *Devices) renewUnlocked() (soon bool) {
-	now := d.Clock.Now()
+	now := d.now()
 	certs, soon := d.dueCertificates(now)
 	for _, c := range certs {
 		known, ok := d.Roster.Device(c.DeviceID())

@@ -142,7 +142,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	} else if err := mayReplaceKeys(a, cmp.Or(k.Roster, q.Roster), q.User); err != nil {
 		return UserLink{}, err
 	}
-	now := time.Now()
+	now := k.now()
 	join, err := newTicket(m, a, q, now, roundUpToMinute(now.Add(ttl)))
 	if err != nil {
 		return UserLink{}, err
@@ -253,7 +253,7 @@ func (k Keys) HostUser(ctx context.Context, q UserRequest, password []byte) (ide
 	if err != nil {
 		return identity.UserID{}, err
 	}
-	now := time.Now()
+	now := k.now()
 	c := identity.Certificate{Generation: 1, NotBefore: now.Add(-Backdate), NotAfter: now.Add(roster.UserLease)}
 	if q.Guest {
 		c.Roles, c.NotAfter = identity.RoleGuest, guestEnd(now, now.Add(cmp.Or(q.TTL, linkTTL)))

@@ -28,6 +28,15 @@ type Keys struct {
 	Roster *roster.Roster
 	// Opened is called each time the admin key is decrypted. It may be nil.
 	Opened func(home.Signer)
+	// Now dates invitations and certificates. If it is nil, the machine's clock does.
+	Now func() time.Time
+}
+
+func (k Keys) now() time.Time {
+	if k.Now == nil {
+		return time.Now()
+	}
+	return k.Now()
 }
 
 // Of returns the admin keys of a data directory.

@@ -47,6 +47,10 @@ type Deps struct {
 	NameGiven  func(identity.NodeID) string    // returns the name that an admin gave a node, or ""; may be nil
 	Unlocked   func(user identity.UserID) bool // reports whether a user's keys are unlocked
 	Pause      time.Duration                   // the short polling interval of Run; 0 means 5 seconds
+
+	// DeviceTime is the time by which devices are renewed, and RenewalTime that by which users and
+	// nodes are renewed without a password. They may be ahead of Clock.Now, which is their default.
+	DeviceTime, RenewalTime func() time.Time
 }
 
 // publish stores control objects in the data directory, and signals that they are ready for the mesh.
@@ -79,9 +83,9 @@ func New(d Deps) *Office {
 		d.Pause = 5 * time.Second
 	}
 	o := &Office{Deps: d, Devices: &Devices{Deps: d}, wake: make(chan struct{}, 1)}
-	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret}
+	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret, Now: d.Clock.Now}
 	o.certifier = NewCertifier(CertifierDeps{
-		Roster: d.Roster, Network: d.Roster.Root().ID(), Now: d.Clock.Now, Elapsed: d.Elapsed, Certain: d.Clock.Trusted,
+		Roster: d.Roster, Network: d.Roster.Root().ID(), Now: d.Clock.Now, RenewalTime: d.RenewalTime, Elapsed: d.Elapsed, Certain: d.Clock.Trusted,
 		Publish: func(objects []roster.Object) error { return d.publish(objects...) },
 		Here: func() []identity.UserID {
 			users, err := d.Home.Accounts.Users()

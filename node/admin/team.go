@@ -40,7 +40,7 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	if err != nil {
 		return out, err
 	}
-	m, now := c.Home.Network(), time.Now() // decrypting the admin key may have rotated the network secret
+	m, now := c.Home.Network(), c.Clock.Now() // decrypting the admin key may have rotated the network secret
 	joins := make([]deeplink.Join, len(out.Names))
 	for i, name := range out.Names {
 		request.User = newUserID()

@@ -6,13 +6,15 @@
 //
 //   - A clock is suspect if it shows a time before its floor. The floor is the latest time that
 //     is known to have passed.
-//   - A clock is trusted if NTP, GPS, the operator or a time signed by an admin supports it.
+//   - A clock is trusted if NTP, GPS, the operator, the network or a time signed by an admin
+//     supports it.
 //   - A clock is corroborated if it is trusted on evidence that cannot have come from the clock
 //     itself. This is stricter, because an admin's node may have signed a time that it read
 //     from this same clock.
 //
 // Invariants:
 //
+//   - The time of an ordinary member or a phone changes only [Clock.Shown], never Now.
 //   - Downtime is counted only when the clock is corroborated, and only from a date that was
 //     saved under a trusted clock. Otherwise, correcting a clock that read 1970 would expire
 //     all messages. The cost is that some messages are stored longer.
@@ -25,6 +27,7 @@ package clocks
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -37,14 +40,15 @@ import (
 // Look is the interval at which a node checks whether its clock can be trusted.
 const Look = 10 * time.Second
 
-// A Clock is the clock of a running node. The clock becomes trusted in any of three cases: the
+// A Clock is the clock of a running node. The clock becomes trusted in any of four cases: the
 // kernel reports that it is synchronised by NTP or GPS, an admin has signed a time that agrees
-// with it, or the operator confirms it.
+// with it, the operator confirms it, or it adopts the network's confirmed time.
 type Clock struct {
 	*roster.Clock
 	started      time.Time
 	synced       func() bool
 	pollInterval time.Duration
+	provisional  atomic.Pointer[provisional]
 
 	mu    sync.Mutex
 	saved time.Time // when the node was last up; zero if no downtime remains to be counted
@@ -144,10 +148,13 @@ func (c *Clock) Uncounted() (off time.Duration, ok bool) {
 }
 
 // Ran returns the node's uptime, and reports whether the clock was stepped (set to another
-// time) since the start. A step shows as a difference between wall time and monotonic time.
+// time) since the start. A step shows as a difference between wall time and monotonic time, or
+// between Now and the local clock.
 func (c *Clock) Ran() (ran time.Duration, stepped bool) {
 	ran = time.Since(c.started)
-	return ran, (time.Now().Round(0).Sub(c.started.Round(0)) - ran).Abs() > time.Minute
+	set := (time.Now().Round(0).Sub(c.started.Round(0)) - ran).Abs() > time.Minute
+	corrected := c.Now().Sub(c.Local()).Abs() > time.Minute
+	return ran, set || corrected
 }
 
 // Set is the lenient clock that decides whether a join link has expired. It is named for its

@@ -111,7 +111,13 @@ type Running struct {
 	ClockHidden bool
 	// ClockConfirmed is set if the operator, an admin's signed time or GPS agrees with the clock.
 	ClockConfirmed bool
-	Radio          Radio
+	// ClockCorrected is set if the node uses a valid time in place of the machine's clock.
+	ClockCorrected bool
+	// ClockSource names a provisional source of the node's time, or is empty.
+	ClockSource string
+	// ClockDissent describes a source that contradicts the node's time, or is empty.
+	ClockDissent string
+	Radio        Radio
 	// Disputed is a date that an admin has signed and that is ahead of the node's clock, or
 	// zero if there is none. DisputedBy names that admin.
 	Disputed   time.Time
@@ -210,14 +216,18 @@ func checkClock(_ context.Context, e Env) []Finding {
 	now := e.Now()
 	const form = "2006-01-02 15:04 MST"
 	switch {
-	case now.Before(earliestValidTime):
+	case !e.Running.ClockCorrected && now.Before(earliestValidTime):
 		return []Finding{found("clock-unset", "now", now.Format(form))}
-	case now.Before(e.Folder.Floor):
+	case !e.Running.ClockCorrected && now.Before(e.Folder.Floor):
 		return []Finding{found("clock-below-floor", "now", now.Format(form), "floor", e.Folder.Floor.Local().Format(form))}
 	case !e.Running.Disputed.IsZero():
 		return []Finding{found("clock-disputed", "now", now.Format(form), "date", e.Running.Disputed.Local().Format(form), "admin", e.Running.DisputedBy)}
+	case e.Running.ClockDissent != "":
+		return []Finding{found("clock-disagrees", "dissent", e.Running.ClockDissent)}
 	case e.Running.ClockHidden:
 		return []Finding{found("clock-hidden")}
+	case e.Running.ClockSource != "":
+		return []Finding{found("clock-provisional", "source", e.Running.ClockSource)}
 	case !e.Synced() && !e.Running.ClockConfirmed:
 		return []Finding{found("clock-unsynchronised")}
 	}

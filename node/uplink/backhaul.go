@@ -38,6 +38,12 @@ func (b backhaul) Changed() <-chan struct{} { return b.u.edge.ConditionChanged()
 
 func (b backhaul) Progressed() <-chan struct{} { return b.u.edge.Progressed() }
 
+// Time returns the time of the core's servers, or false while the connection is down.
+func (b backhaul) Time() (time.Time, bool) {
+	st := b.u.edge.Status()
+	return st.Clock, st.Up && !st.Clock.IsZero()
+}
+
 // Waiting counts the items that have yet to cross the link, in either direction.
 func (b backhaul) Waiting() int {
 	return b.u.waiting.get(func() int {

@@ -124,9 +124,22 @@ type HealthClock struct {
 	// Disputed is a date more than an hour ahead of the clock, signed by the admin DisputedBy.
 	Disputed   time.Time `json:"disputed,omitzero"`
 	DisputedBy string    `json:"disputed_by,omitempty"`
+
+	Now         time.Time   `json:"now,omitzero"`          // the time that the node shows, which may differ from the machine's clock
+	From        *TimeSource `json:"from,omitempty"`        // the source of that time
+	Provisional bool        `json:"provisional,omitempty"` // that source serves display only
+	Disagrees   *TimeSource `json:"disagrees,omitempty"`   // a source that contradicts it
 }
 
-// ClockConfirmation is the body and the response of POST /v1/clock/confirm.
+// A TimeSource is a clock whose time the node knows.
+type TimeSource struct {
+	Kind   string `json:"kind"`              // clock, phone, admin, operator, gps, ntp or core
+	Node   string `json:"node,omitempty"`    // that stated the time; absent for a source at this node
+	AheadS int64  `json:"ahead_s,omitempty"` // by how much it disagrees; negative if it is behind
+}
+
+// ClockConfirmation is the body and the response of POST /v1/clock/confirm, and the body of
+// POST /v1/clock/phone.
 type ClockConfirmation struct {
 	Now time.Time `json:"now"`
 }

@@ -16,7 +16,7 @@ type ThisNode struct {
 	Hotspot NodeHotspot `json:"hotspot"`
 }
 
-// NodeClock is the machine's time, and the evidence for it.
+// NodeClock is the time that the node shows, and the evidence for it.
 type NodeClock struct {
 	Now   Time   `json:"now"`
 	State string `json:"state"` // synchronised (by NTP or GPS), confirmed or unconfirmed

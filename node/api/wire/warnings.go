@@ -13,6 +13,9 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"age_uncertain", "how long this node was switched off is not known: messages may live longer here than meant", "nothing is lost; connect GPS or NTP and it is counted"},
 	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock, or if it is right confirm today's date (outrider clock confirm); until then no certificates are issued here"},
 	{"clock_disputed", "an admin has signed a date that is ahead of this node's clock; the node keeps to its own", "check the clock and set it if it is wrong, then confirm today's date (outrider clock confirm)"},
+	{"clock_disagrees", "two sources of time disagree by more than two minutes", "outrider doctor names them; correct the wrong one, or confirm today's date here (outrider clock confirm)"},
+	{"clock_phone_differs", "a phone's clock differs from this node's confirmed time by more than two minutes", "nothing is lost; correct the phone's clock, or this node's if that is the wrong one"},
+	{"clock_provisional", "this node shows the time of another member or a phone, but dates invitations and judges certificates by its own clock, which differs by more than an hour", "check the time, then confirm today's date (outrider clock confirm)"},
 	{"storage_lock_required", "a policy requires a storage lock, and this node has none", "stop the node and run outrider storage lock"},
 	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or confirm today's date (outrider clock confirm)"},
 	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider policy list shows which"},
@@ -50,7 +53,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 }
 
 // noteCodes lists the states that are normal on a node without NTP or GPS.
-var noteCodes = []string{"age_uncertain", "clock_unconfirmed", "config_unverified", "join_unverified"}
+var noteCodes = []string{"age_uncertain", "clock_phone_differs", "clock_unconfirmed", "config_unverified", "join_unverified"}
 
 // Warned returns the warnings with the given codes, and skips unknown codes. For "disk_full",
 // missingBytes is how much space must be freed.

@@ -368,6 +368,8 @@ type Epochs struct {
 	Wraps   map[bundle.ID]wrapRecord                      // own wraps that are not acknowledged
 	Unshown bool                                          // publishing the prekeys has failed or is still to do; ShowAgain retries it
 
+	publishedAt time.Time // by chat.KeyTime, of the last call of PublishPrekeys
+
 	Standing standing.Judge // judges revoked and expired devices, for the bundle being opened
 
 	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
@@ -414,7 +416,7 @@ func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
 	// A restored device may have lost its earlier prekeys, even those that are valid by date.
 	restored := lastRestore(known)
 	known = slices.DeleteFunc(known, func(p identity.PrekeyBundle) bool { return p.Number != 0 && prekey.RestoredAt(p.Number)+1 < restored })
-	p := prekey.Choose(known, ep.Cfg.Clock.Now(), ep.Cfg.MaxDelay, !ep.Cfg.NoLastResort)
+	p := prekey.Choose(known, chat.CredentialTime(ep.Cfg.Clock), ep.Cfg.MaxDelay, !ep.Cfg.NoLastResort)
 	if p == nil {
 		return nil
 	}
@@ -502,7 +504,7 @@ func (ep *Epochs) PublishPrekeys(ctx context.Context) {
 		ep.Ring.Known(d.Ends, d.LastResort())
 	}
 	retrying := ep.Unshown
-	ep.Unshown = false
+	ep.Unshown, ep.publishedAt = false, chat.KeyTime(ep.Cfg.Clock)
 	failed := func(err error) {
 		if !history.Quiet(err) && !retrying {
 			ep.Cfg.Log.Warn("chat: prekeys are not published yet", "err", err)
@@ -520,9 +522,11 @@ func (ep *Epochs) PublishPrekeys(ctx context.Context) {
 	}
 }
 
-// ShowAgain publishes prekeys that could not be published before.
+// ShowAgain publishes prekeys that could not be published before, or that may be out of date
+// because the clock has stepped ahead.
 func (ep *Epochs) ShowAgain(ctx context.Context) {
-	if ep.Unshown {
+	const staleAfter = 2 * time.Hour // a session publishes them every hour
+	if ep.Unshown || chat.KeyTime(ep.Cfg.Clock).Sub(ep.publishedAt) > staleAfter {
 		ep.PublishPrekeys(ctx)
 	}
 }

@@ -60,7 +60,7 @@ func (sh *Shelf) admitSaved(r *history.Record) bool {
 		return true
 	}
 	d, _ := sh.Cfg.Roster.Device(sh.Device)
-	isNew := sh.Cfg.Clock.Now().Sub(freshSince(d)) < 2*sh.Cfg.MaxTTL
+	isNew := chat.CredentialTime(sh.Cfg.Clock).Sub(freshSince(d)) < 2*sh.Cfg.MaxTTL
 	r.Item.Copy = isNew && !r.Late && r.Item.Lasting.Repeats > 0 && Copied(r)
 	return r.Item.Copy
 }

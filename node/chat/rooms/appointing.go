@@ -83,6 +83,6 @@ func isAdmin(c identity.Chain) bool {
 // renewal.
 func adminEnded(rs *Rooms, c identity.Chain) bool {
 	newest, revoked := rs.Cfg.Roster.AdminChain(c.Leaf().Key.ID())
-	now := rs.Cfg.Clock.Now()
+	now := chat.CredentialTime(rs.Cfg.Clock)
 	return revoked || now.After(c.Leaf().NotAfter) && now.After(newest.Leaf().NotAfter)
 }

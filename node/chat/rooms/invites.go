@@ -81,7 +81,7 @@ func (rs *Rooms) writeInvites(r *replica, d invites) error {
 }
 
 func (rs *Rooms) linkValid(r *replica, l link) bool {
-	return rs.NowMS()/1000 < l.Ends && rs.Inside(r.in())
+	return chat.CredentialTime(rs.Cfg.Clock).Unix() < l.Ends && rs.Inside(r.in())
 }
 
 // mayManageMembers reports whether u may add and remove members, and so answer join requests.
@@ -106,7 +106,7 @@ func (rs *Rooms) MakeLink(c identity.Conversation, life time.Duration) (chat.Roo
 		i := slices.IndexFunc(d.Links, func(l link) bool { return !rs.linkValid(r, l) })
 		d.Links = slices.Delete(d.Links, i, i+1)
 	}
-	l := link{Ends: rs.NowMS()/1000 + int64(life/time.Second)}
+	l := link{Ends: chat.CredentialTime(rs.Cfg.Clock).Add(life).Unix()}
 	rand.Read(l.Token[:])
 	d.Links = append(d.Links, l)
 	if err := rs.writeInvites(r, d); err != nil {

@@ -89,7 +89,7 @@ func (rs *Rooms) Join(ctx context.Context, text string) (c identity.Conversation
 		return c, errDeleted
 	case rs.Inside(q.in()):
 		return q.in(), nil
-	case rs.NowMS()/1000 >= q.Ends:
+	case chat.CredentialTime(rs.Cfg.Clock).Unix() >= q.Ends:
 		return c, invalid(deeplink.ErrExpired.Error())
 	case q.Maker == rs.User || rs.Cfg.Roster.Revoked(q.Maker):
 		return c, invalid("the creator of this link is no longer a member: ask a member for a new one")

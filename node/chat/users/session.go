@@ -107,7 +107,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 		Network: s.Cfg.Network, TagKeys: tagKeys(), User: s.User, Device: s.Device, Key: keys.Device,
 		NotAfter: keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupSigner), Permit: s.parts.Arch.Permit, Group: s.parts.People.JudgeGroup, Elapsed: s.Cfg.Clock.Elapsed,
 		NoLastResort: s.Cfg.NoLastResort, Border: s.parts.People.JudgeBorder,
-	}, s.Cfg.Clock.Now)
+	}, func() time.Time { return chat.KeyTime(s.Cfg.Clock) })
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ package monitor
 
 import (
 	"context"
-	"encoding/hex"
 	"slices"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"outrider/node/figures"
 	"outrider/node/home"
 	"outrider/node/internal/admin/status"
+	"outrider/node/internal/timekeeper/nettime"
 	"outrider/node/reach"
 	"outrider/node/rules"
 	"outrider/node/stick"
@@ -63,6 +63,7 @@ type Member struct {
 	Process  *Process
 	Settings config.Config
 	Clock    *clocks.Clock
+	Time     *nettime.Service
 	Store    *store.Store
 	Disk     *disk.Watch
 	Roster   *roster.Roster
@@ -116,15 +117,7 @@ func (n *Member) Status(ctx context.Context) status.Status {
 // warnings returns the codes of what the operator must know.
 func (n *Member) warnings() (codes []string) {
 	m := n.Process.Home.Network()
-	switch {
-	case n.Clock.Suspect():
-		codes = append(codes, "clock_behind")
-	case !n.Clock.Trusted():
-		codes = append(codes, "clock_unconfirmed")
-	}
-	if _, date := n.Clock.Disputed(); !date.IsZero() {
-		codes = append(codes, "clock_disputed")
-	}
+	codes = n.clockWarnings()
 	st := n.status()
 	if st.AgeUncertain {
 		codes = append(codes, "age_uncertain")
@@ -159,9 +152,7 @@ func (n *Member) Figures() figures.Member {
 		Status: n.status, Neighbours: n.neighbours, Reach: n.Reach, Hosted: n.Chat.Hosted, Store: n.Store, Failing: n.Disk.Failing, Endings: n.endingKinds,
 		Rest: func(h *wire.Health) {
 			n.coreHealth(h)
-			if signer, date := n.Clock.Disputed(); !date.IsZero() {
-				h.Clock.Disputed, h.Clock.DisputedBy = date, hex.EncodeToString(signer[:])
-			}
+			n.clockHealth(&h.Clock)
 			h.Channels, h.Radios, h.Silences = n.radioChannels(), n.Radios(), n.Silences()
 			tak := n.Bridge.Current().Stats()
 			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.Bridge.Current().Losses()

@@ -4,13 +4,11 @@ package timekeeper
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
 	"outrider/mesh"
-	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/clocks"
@@ -34,8 +32,9 @@ type Keeper struct {
 		Recheck()
 		WakeUp()
 	}
-	Chat *users.Service
-	Log  *slog.Logger
+	Chat        *users.Service
+	Log         *slog.Logger
+	SystemClock bool // Clock reads the kernel's real time
 
 	saving sync.Mutex // held from reading the clock's floor to writing it
 }
@@ -48,7 +47,7 @@ func (k *Keeper) Watch(ctx context.Context) error {
 		return nil
 	}
 	if behind {
-		k.settled()
+		k.Settled()
 	}
 	ran, stepped := k.Clock.Ran()
 	if err := k.Rules.Confirm(k.Clock.Now(), ran, stepped); err != nil {
@@ -78,55 +77,33 @@ func (k *Keeper) CountOff(ctx context.Context, off time.Duration) {
 	}
 }
 
-// Confirm trusts the clock if it agrees with the operator's time.
+// Confirm trusts the machine's clock or the time that the node shows, whichever is nearer to the
+// operator's time, provided that it is within an hour of it.
 func (k *Keeper) Confirm(ctx context.Context, now time.Time) error {
-	if !k.Clock.Overrule(now) {
+	nearest := k.Clock.Local()
+	if shown := k.Clock.Shown(); shown.Sub(now).Abs() < nearest.Sub(now).Abs() {
+		nearest = shown
+	}
+	if nearest.Sub(now).Abs() > time.Hour {
 		return &chat.Plain{Text: "the node's clock is more than an hour from that time; set the clock, then try again", Is: chat.ErrState}
 	}
+	return k.Set(ctx, nearest)
+}
+
+// Set makes the operator's time the node's trusted time. The machine's clock stays as it is.
+func (k *Keeper) Set(ctx context.Context, now time.Time) error {
+	k.Clock.SetByOperator(now)
 	k.Log.Info("the operator confirmed the clock")
-	k.settled()
+	k.Settled()
 	return k.save(ctx)
 }
 
-// settled retries what was refused or deferred because of the date.
-func (k *Keeper) settled() {
+// Settled retries what was refused or deferred because of the date.
+func (k *Keeper) Settled() {
 	k.Agent.Reconsider() // what seemed expired
 	k.Agent.Rejudge()
 	k.Roster.Announce()
 	k.Reach.WakeUp()
-}
-
-// The clock's evidence is in the store: earlier releases refuse a state file with a
-// field that they do not know.
-const bucketClock, keyEvidence = "clock", "evidence"
-
-// save writes the floor and its evidence for the next start.
-func (k *Keeper) save(ctx context.Context) error {
-	k.saving.Lock()
-	defer k.saving.Unlock()
-	raw, err := identity.Marshal(k.Clock.Evidence())
-	if err == nil {
-		err = k.Store.Commit(context.WithoutCancel(ctx), store.PutKV{Bucket: bucketClock, Key: keyEvidence, Value: raw})
-	}
-	return errors.Join(err, k.Home.KeepFloor(k.Clock.Floor()))
-}
-
-// KeepFloor saves the clock now and then and at the end. A disk that takes nothing
-// keeps the older floor, which is no reason to stop.
-func (k *Keeper) KeepFloor(ctx context.Context) error {
-	tick := time.NewTicker(home.FloorStep)
-	defer tick.Stop()
-	for ctx.Err() == nil {
-		select {
-		case <-tick.C:
-			k.Clock.VouchedBy() // asks the kernel: NTP may have come after an admin's date
-		case <-ctx.Done():
-		}
-		if err := k.save(ctx); err != nil {
-			k.Log.Warn("cannot save the clock's lower bound", "err", err)
-		}
-	}
-	return nil
 }
 
 // judgeJoin decides about a join that was accepted unverified; ran is how long
@@ -148,14 +125,4 @@ func (k *Keeper) judgeJoin(ran time.Duration, stepped bool) error {
 		k.Reach.Recheck()
 	}
 	return nil
-}
-
-// Restore gives the clock the evidence of the last run. Without it the floor
-// still holds.
-func Restore(clock *clocks.Clock, s *store.Store, isAdmin func() bool) {
-	var e roster.ClockEvidence
-	if raw, err := s.Get(bucketClock, keyEvidence); err != nil || identity.UnmarshalOpen(raw, &e) != nil {
-		e = roster.ClockEvidence{}
-	}
-	clock.Restore(e, isAdmin)
 }

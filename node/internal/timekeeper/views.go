@@ -9,8 +9,8 @@ import (
 	"outrider/offline/roster"
 )
 
-// ChatClock is what chat knows of time: the date as certificates are judged by, and
-// the node's own time as ages are counted in.
+// ChatClock is what chat knows of time: the date that the node shows, the date that
+// certificates are judged by, and the node's own time as ages are counted in.
 type ChatClock struct {
 	*clocks.Clock
 	Agent *mesh.Shell
@@ -18,12 +18,25 @@ type ChatClock struct {
 
 var _ chat.Clock = ChatClock{}
 
+// Now returns the time that the node shows, which may be provisional.
+func (c ChatClock) Now() time.Time { return c.Shown() }
+
+// Trusted reports whether Now is confirmed.
+func (c ChatClock) Trusted() bool { return c.ShownTrusted() }
+
+// CredentialTime returns the time by which certificates are judged.
+func (c ChatClock) CredentialTime() time.Time { return c.Clock.Now() }
+
 // Elapsed returns the time this node has lived through.
 func (c ChatClock) Elapsed() time.Duration { return c.Agent.Elapsed() }
 
 // Source tells who vouches for the clock.
 func (c ChatClock) Source() chat.ClockSource {
-	switch c.VouchedBy() {
+	by := c.VouchedBy()
+	if !c.Trusted() {
+		return chat.ClockUnsynced
+	}
+	switch by {
 	case roster.VouchedTime:
 		return chat.ClockTime
 	case roster.VouchedAdmin:

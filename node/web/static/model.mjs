@@ -90,6 +90,7 @@ function onOpen() {
   poll = 0;
   state.copiedAt = null;
   setConnection('live');
+  api.reportClock().catch(() => {}); // the node works without it
   refresh().catch(() => {}); // covers whatever the gap swallowed
   tell('reset', {});
 }

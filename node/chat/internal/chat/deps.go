@@ -328,7 +328,7 @@ const (
 
 // A Clock is the node's idea of time.
 type Clock interface {
-	// Now is the best estimate of UTC; it never goes back.
+	// Now is the best estimate of UTC. It may be provisional, and step either way; see [CredentialTime].
 	Now() time.Time
 	// Trusted tells whether Now came from somewhere better than a battery.
 	Trusted() bool
@@ -338,6 +338,25 @@ type Clock interface {
 	// made. It goes on across restarts and never jumps while the node runs:
 	// time switched off that becomes known later is told by CountOff.
 	Elapsed() time.Duration
+}
+
+// CredentialTime returns the time by which to judge certificates, prekeys and links. Unlike
+// Clock.Now, no ordinary member can move it.
+func CredentialTime(c Clock) time.Time {
+	if strict, ok := c.(interface{ CredentialTime() time.Time }); ok {
+		return strict.CredentialTime()
+	}
+	return c.Now()
+}
+
+// KeyTime returns the time by which a device dates its own keys: the later of the two. Others
+// accept a prekey that is dated too late, but not one that seems to have expired.
+func KeyTime(c Clock) time.Time {
+	now, strict := c.Now(), CredentialTime(c)
+	if now.After(strict) {
+		return now
+	}
+	return strict
 }
 
 // Config is what a Service is made of.

@@ -29,7 +29,7 @@ type Clock struct {
 		Available() bool
 		SetClock(context.Context, time.Time) error
 	}
-	Now      func() time.Time // the machine's clock
+	Now      func() time.Time // the time that the node shows
 	Confirm  func(context.Context, time.Time) error
 	Hardened func() bool
 
@@ -61,8 +61,8 @@ func CheckPhoneTime(now time.Time, synchronised bool) error {
 	return nil
 }
 
-// set takes the time that a phone showed when its request was received. Without the helper, it
-// can only confirm a clock that is nearly right.
+// set takes the time that a phone showed when its request was received. Without the helper, the
+// node keeps that time beside the machine's clock.
 func (c *Clock) set(ctx context.Context, shown, received time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,5 +82,5 @@ func (c *Clock) set(ctx context.Context, shown, received time.Time) error {
 			return err
 		}
 	}
-	return c.Confirm(ctx, now)
+	return c.Confirm(ctx, shown.Add(time.Since(received)))
 }

@@ -26,7 +26,7 @@ func (p *Panel) Routes() (t httpd.Table) {
 	})
 	handle("POST /v1/this-node/clock", posted(p, p.setClock), httpd.Doc{
 		Summary: "Set the clock from the web app", Request: wire.NodeTime{}, Response: wire.ThisNode{},
-		Text: "Takes `now` and the user's `password`. Without the helper it only confirms a clock that is within an hour. A clock that follows " +
+		Text: "Takes `now` and the user's `password`. Without the helper the node uses that time, and the machine's clock stays as it is. A clock that follows " +
 			"NTP or GPS is `409 wrong_state`, and so is a step back of more than an hour in a hardened network.",
 	})
 	handle("POST /v1/this-node/radios", posted(p, p.Equipment.addRadio), httpd.Doc{

@@ -59,6 +59,7 @@ type Deps struct {
 	Member  func(identity.NodeID) bool
 	Roster  func() <-chan struct{}   // closed when Secrets or Member may have changed, or Now was set
 	OnLinks func() []identity.NodeID // the nodes that links reach, directly or through others on the LAN
+	Local   func(identity.Tag) bool  // tells other tags that stay away from the core; may be nil
 	Now     func() time.Time
 	Wake    func() // somebody may now want a link
 	Changed func() // hears that Plan.Gateways has
@@ -100,7 +101,7 @@ func New(d Deps) *Service {
 	s.announcer = newAnnouncer()
 	s.bridges.tracker = topology.NewTracker(s.self)
 	s.rechecks = rate.NewLimiter(rate.Every(recheckEvery), recheckBurst)
-	s.plan.Store(&Plan{})
+	s.plan.Store(&Plan{alsoLocal: d.Local})
 	s.replanned = make(chan struct{}, 1)
 	return s
 }
@@ -323,7 +324,7 @@ func (s *Service) replan(workers []name, secrets []identity.NetworkSecret, other
 	old, now := s.Plan(), time.Now()
 	p := &Plan{
 		Gateways: describe(s.serving, workers, now, s.d.Now()), others: others, since: old.since, unwatched: s.unwatched(workers),
-		self: nameOf(s.self), workers: workers, subscribed: old.subscribed,
+		self: nameOf(s.self), workers: workers, subscribed: old.subscribed, alsoLocal: s.d.Local,
 	}
 	for _, secret := range secrets {
 		p.local = append(p.local, unitTag(secret))

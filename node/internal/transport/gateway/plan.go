@@ -33,6 +33,7 @@ type Plan struct {
 	workers    []name // the gateways that share the tags
 	subscribed map[identity.Tag]bool
 	local      []identity.Tag
+	alsoLocal  func(identity.Tag) bool // Deps.Local
 }
 
 // Shared returns when this gateway's share last changed, and whether another gateway is known,
@@ -44,7 +45,9 @@ func (p *Plan) Shared() (since time.Time, others bool) { return p.since, p.other
 func (p *Plan) Unwatched() bool { return p.unwatched }
 
 // Local reports whether bundles with a tag stay away from the core.
-func (p *Plan) Local(t identity.Tag) bool { return slices.Contains(p.local, t) }
+func (p *Plan) Local(t identity.Tag) bool {
+	return slices.Contains(p.local, t) || (p.alsoLocal != nil && p.alsoLocal(t))
+}
 
 // Handles reports whether this gateway moves a tag's bundles, in both directions. Rendezvous
 // hashing needs no agreement, and moves only the tags of a gateway that comes or goes.

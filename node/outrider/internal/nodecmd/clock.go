@@ -1,12 +1,16 @@
 package nodecmd
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
+	"outrider/node/doctor"
 	"outrider/node/outrider/internal/cli"
 )
 
@@ -14,7 +18,7 @@ func ClockCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "clock",
 		Short: "Confirm this node's clock",
-		Long: `A node checks its clock against NTP, GPS and the dates that admins have signed.
+		Long: `A node checks its clock against NTP, GPS, other members and admins' signed dates.
 "outrider doctor" reports when they disagree, or when nothing confirms the clock.`,
 		Example: "  outrider clock confirm 2026-11-22",
 	}
@@ -23,7 +27,8 @@ func ClockCmd(a *cli.App) *cobra.Command {
 		Short: "Tell the node that this machine's clock is right",
 		Long: `Confirm makes the node trust this machine's clock, whatever dates it has seen
 before. Use it after a long time in storage, or after a wrong date has reached
-the node. DATE is today's date, as YYYY-MM-DD. It must match the clock.
+the node. DATE is today's date, as YYYY-MM-DD. It must match the clock, or
+else the time that the node has learnt from others, which is then confirmed.
 
 Take the date from a calendar, not from this machine. By a wrong date, the node
 can delete messages early or accept expired certificates.`,
@@ -35,7 +40,11 @@ can delete messages early or accept expired certificates.`,
 			if _, err := time.Parse(time.DateOnly, args[0]); err != nil {
 				return cli.UsageError("DATE must be today's date, as YYYY-MM-DD")
 			}
-			if shown := now.Format(time.DateOnly); shown != args[0] {
+			shown := now.Format(time.DateOnly)
+			if shown != args[0] {
+				now = nodeTime(cmd.Context(), a)
+			}
+			if now.Format(time.DateOnly) != args[0] {
 				return &cli.Failure{Exit: cli.ExitConflict, Code: "wrong_state", Message: "this machine's clock says " + shown, Hint: "set the clock (date -s), then try again"}
 			}
 			in := wire.ClockConfirmation{Now: now}
@@ -43,4 +52,45 @@ can delete messages early or accept expired certificates.`,
 		},
 	})
 	return c
+}
+
+// nodeTime returns the time that the running node shows, or else the machine's.
+func nodeTime(ctx context.Context, a *cli.App) time.Time {
+	h, err := healthOf(ctx, a)
+	if err != nil || h.Clock.Now.IsZero() {
+		return time.Now()
+	}
+	return h.Clock.Now.Local()
+}
+
+var timeSourceNames = map[string]string{
+	"clock": "the unconfirmed clock", "phone": "a phone", "admin": "the confirmed clock", "operator": "the operator",
+	"gps": "GPS", "ntp": "NTP", "core": "the core",
+}
+
+func describeTimeSource(s *wire.TimeSource) string {
+	name := cmp.Or(timeSourceNames[s.Kind], s.Kind)
+	if s.Node == "" {
+		return name + " at this node"
+	}
+	return fmt.Sprintf("%s through node %.8s", name, s.Node)
+}
+
+// describeClock adds the sources of the node's time to what the doctor knows.
+func describeClock(r *doctor.Running, c wire.HealthClock) {
+	if c.From == nil {
+		return
+	}
+	r.ClockCorrected = !c.BelowFloor
+	if c.Provisional {
+		r.ClockSource = describeTimeSource(c.From)
+	}
+	if d := c.Disagrees; d != nil {
+		direction := "ahead of"
+		if d.AheadS < 0 {
+			direction = "behind"
+		}
+		by := (time.Duration(d.AheadS) * time.Second).Abs()
+		r.ClockDissent = fmt.Sprintf("%s is %v %s %s", describeTimeSource(d), by, direction, describeTimeSource(c.From))
+	}
 }

@@ -177,6 +177,7 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	r.Disk = h.Store.Failing
 	r.TAKOldTLS, r.ClockHidden = h.TAKOldTLS, h.Clock.Hidden
 	r.ClockConfirmed = h.Clock.Source == "network"
+	describeClock(&r, h.Clock)
 	r.Disputed, r.DisputedBy = h.Clock.Disputed, h.Clock.DisputedBy
 	r.Radio = radioOf(ctx, a, h)
 	for _, f := range h.TAKFeeds {

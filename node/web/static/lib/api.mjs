@@ -102,6 +102,8 @@ export const login = async (user, password) => {
   sessions++;
   return session;
 };
+/** Tells the node what this device's own clock shows, for a node without a better source. */
+export const reportClock = () => call('POST', '/clock/phone', { body: { now: new Date().toISOString() }, quiet: true });
 export const logout = () => call('DELETE', '/session', { quiet: true });
 export const users = () => call('GET', '/users').then((answer) => ({ users: listed(answer, 'users'), announcements: answer?.announcements ?? [] }));
 export const trust = (user, fingerprint, verified) => call('POST', `/users/${id(user)}/key`, { body: { fingerprint, verified } });

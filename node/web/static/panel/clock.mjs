@@ -4,9 +4,8 @@ import { fullTime, span, t } from '../lib/i18n.mjs';
 import { facts } from '../ui/parts.mjs';
 import { form, notice, passwordField, quiet, request, result } from './parts.mjs';
 
-// Differences between the clocks, in seconds.
+// A difference between the clocks, in seconds.
 const NOTICEABLE = 60;
-const CONFIRMABLE = 3600; // the most with which the node confirms a clock without setting it
 
 /** @type {import('./parts.mjs').Topic} */
 export const clock = {
@@ -17,9 +16,8 @@ export const clock = {
   open(sheet, node) {
     const times = facts([[t('nav.node'), fullTime(node.clock.now)], [t('panel.clock.device'), fullTime(Date.now())]]);
     if (node.clock.state === 'synchronised') return sheet.show(times, quiet(t('panel.clock.state.synchronised')));
-    if (!node.helper && node.offset > CONFIRMABLE) return sheet.show(times, notice(t('panel.no_helper')));
     const password = passwordField();
-    return sheet.show(form('clock-set', t(node.helper ? 'panel.clock.set' : 'panel.clock.confirm'), [times, notice(t('panel.clock.check')), password.el], async () => {
+    return sheet.show(form('clock-set', t(node.offset > NOTICEABLE ? 'panel.clock.set' : 'panel.clock.confirm'), [times, notice(t('panel.clock.check')), password.el], async () => {
       const after = await request('POST', '/clock', { now: new Date().toISOString(), password: password.value() }, 60);
       sheet.show(result(t('panel.clock.done', { time: fullTime(after.clock.now) })));
     }));

@@ -10,6 +10,9 @@ const handbook = (/** @type {string} */ page) => ({ href: `/handbook/${page}`, l
 /** @type {Map<string, { href: string, label: string }>} */
 const REMEDIES = new Map(Object.entries({
   clock_behind: thisNode,
+  clock_disagrees: thisNode,
+  clock_phone_differs: thisNode,
+  clock_provisional: thisNode,
   clock_disputed: thisNode,
   config_waits: thisNode,
   node_expired: thisNode,
