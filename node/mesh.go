@@ -44,7 +44,7 @@ func (n *member) neighbours() trust.Neighbours {
 // transports is how this node reaches others. Another kind of link is added to Layers here.
 func (n *Node) transports(m *home.Membership, a p2p.Admission, s p2p.Secrets, notices p2p.Notices) (reach.Deps, error) {
 	ip, err := n.around.Links(p2p.Config{
-		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s, Notices: notices,
+		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s, Notices: notices, Now: n.clock.Now,
 		Features: p2p.FeatureHaul | p2p.FeatureDialBack, Path: n.near.Path, Profile: p2p.ProfileOf(n.cfg.LinkClass()), Log: n.log,
 	})
 	return reach.Deps{
@@ -128,7 +128,8 @@ func (n *member) newUplink() *uplink.Uplink {
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
 		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, PolicyChanged: n.rules.Changed, Urgent: n.roster.Urgent,
-		Dial: n.around.DialCore, StreamPair: n.around.StreamPair,
+		CertificateTime: n.clock.Now,
+		Dial:            n.around.DialCore, StreamPair: n.around.StreamPair,
 		Member: &coresync.Membership{Network: n.root.ID(), Root: n.root.Key(), Node: n.home.ID(), Proofs: n.roster.Proofs, Changed: n.roster.Changed},
 	})
 }

@@ -165,7 +165,7 @@ func (d *Certifier) dueAutomatically(p roster.Place, now time.Time) bool {
 		since = d.deps.Elapsed()
 		d.firstSeen[string(p.Cert.Raw())] = since
 	}
-	linkEnded := !now.Before(p.Ticket.NotAfter.Add(-identity.ProvisionalGrace))
+	linkEnded := !d.deps.Now().Before(p.Ticket.NotAfter.Add(-identity.ProvisionalGrace))
 	return linkEnded || d.deps.Elapsed()-since >= autoConfirmDelay
 }
 

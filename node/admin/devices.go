@@ -125,13 +125,20 @@ const (
 	// The certificates that are signed in advance cover a year.
 	deviceStep  = home.DeviceLease - deviceRenewAhead
 	deviceSteps = 7
+	// Under an untrusted clock they cover five years, because the node may be about to learn
+	// that it was in storage.
+	deviceStepsUntrusted = 31
 )
 
 // signAhead signs and remembers a user's future device certificates, and returns them.
 func (d *Devices) signAhead(network identity.NetworkID, user identity.UserID, keys chat.Keys, begin, now time.Time) []identity.Certificate {
 	next := signedAhead{at: time.Now()}
 	end := now.Add(home.DeviceLease)
-	for range deviceSteps {
+	steps := deviceSteps
+	if !d.Clock.Trusted() {
+		steps = deviceStepsUntrusted
+	}
+	for range steps {
 		c, err := identity.IssueDevice(network, keys.User, keys.Device, identity.Certificate{
 			Subject: user[:], Generation: keys.Chain.Leaf().Generation, NotBefore: begin, NotAfter: end,
 		})

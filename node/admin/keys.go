@@ -167,7 +167,7 @@ func (k Keys) Open(ctx context.Context, password []byte) (home.Signer, error) {
 	if err != nil {
 		return home.Signer{}, fmt.Errorf("admin: open admin keys: %w", err)
 	}
-	now := time.Now()
+	now := k.now()
 	ahead, err := k.signAhead(s, now)
 	if err != nil {
 		return home.Signer{}, fmt.Errorf("admin: sign certificates ahead: %w", err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -66,7 +65,7 @@ func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) e
 		return err
 	}
 	if s.hasRoot() {
-		if _, err := k.signAhead(s, time.Now()); err != nil { // the last chance to use the root key
+		if _, err := k.signAhead(s, k.now()); err != nil { // the last chance to use the root key
 			return err
 		}
 		s.RootSeed = [32]byte{}

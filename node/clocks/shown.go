@@ -46,10 +46,10 @@ func (c *Clock) Latest() time.Time {
 	return now
 }
 
-// LatestSeconded is Latest if two independent sources agree on the shown time, and otherwise Now.
-// An admin's node renews the certificates of others by it.
+// LatestSeconded is Latest if two independent sources agree on the shown time and the clock is
+// not trusted, and otherwise Now. An admin's node renews the certificates of others by it.
 func (c *Clock) LatestSeconded() time.Time {
-	if p := c.provisional.Load(); p != nil && p.seconded {
+	if p := c.provisional.Load(); p != nil && p.seconded && !c.Trusted() {
 		return c.Latest()
 	}
 	return c.Now()

@@ -79,6 +79,8 @@ type Deps struct {
 
 	PolicyChanged func() <-chan struct{} // see coresync.Config; may be nil
 
+	CertificateTime func() time.Time // see coresync.Config; may be nil
+
 	// Dial and StreamPair replace the sockets to the core and to its agent, for tests in virtual time. They may be nil.
 	Dial       func(ctx context.Context, addr string) (net.Conn, error)
 	StreamPair func() (a, b pipe.Conn, err error)
@@ -127,6 +129,7 @@ func New(d Deps) *Uplink {
 	c.Member = d.Member
 	c.Metering = coresync.Metering{DailyBytes: int64(d.Settings.DailyMB) * 1e6, File: d.file("usage")}
 	c.Metering.Minimum, _ = bundle.ParsePrecedence(d.Settings.MinPrecedence) // validated; empty is routine
+	c.CertificateTime = d.CertificateTime
 	u.edge, u.broken = coresync.New(c, d.Log)
 	if u.broken == nil && d.Preset == identity.PresetOpsec {
 		u.broken = errOpsec

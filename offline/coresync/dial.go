@@ -51,6 +51,9 @@ type Config struct {
 
 	// Dial replaces the network, with its proxies and name resolution, for tests in virtual time. It may be nil.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+
+	// CertificateTime is the time by which a CA's certificates are judged. Nil means the machine's.
+	CertificateTime func() time.Time
 }
 
 func (c Config) policy() (pins []string, ways []way.Way) {
@@ -136,7 +139,7 @@ type serverTrust struct {
 
 // newServerTrust parses the pins and loads the CA and client certificates.
 func newServerTrust(c Config, fail func(error)) (*serverTrust, error) {
-	t := &serverTrust{onPinMismatch: fail, policy: c.policy, tls: &tls.Config{MinVersion: tls.VersionTLS13}}
+	t := &serverTrust{onPinMismatch: fail, policy: c.policy, tls: &tls.Config{MinVersion: tls.VersionTLS13, Time: c.CertificateTime}}
 	for _, s := range c.Pins {
 		pin, err := ParsePin(s)
 		if err != nil {

@@ -71,9 +71,7 @@ func (r *Roster) enter(o *object) {
 		default:
 			r.observe(chain)
 		}
-		if clock, ok := r.clock.(weigher); ok && o.Kind == KindPrekey {
-			clock.witness(o.holder, o.prekey.NotBefore)
-		} else if ok && o.Kind == KindRemoval {
+		if clock, ok := r.clock.(weigher); ok && o.Kind == KindRemoval {
 			clock.forget(o.removal.admin.Key.ID())
 		}
 		todo = append(todo, r.revive(woken)...)
@@ -120,7 +118,6 @@ func (r *Roster) revive(woken []*object) (ready []*object) {
 type weigher interface {
 	found(created time.Time)
 	observe(signer identity.KeyID, signed time.Time)
-	witness(user identity.UserID, begin time.Time)
 	forget(signer identity.KeyID)
 }
 

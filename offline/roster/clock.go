@@ -15,9 +15,6 @@ const (
 	// tolerance is how far the local clock may be below the floor. It is just under an
 	// hour, so that a clock set for the wrong time zone is noticed.
 	tolerance = agreement - 5*time.Minute
-	// prekeyLead is how far ahead of a right clock a prekey may begin: the next one
-	// is published a week early.
-	prekeyLead = 8 * day
 )
 
 // A Voucher says what a clock is trusted for. The later ones are better.
@@ -79,13 +76,12 @@ type Clock struct {
 	shifted    time.Time     // the reading at which that was measured
 	shiftByGPS bool          // that time is an unconfirmed GPS receiver's
 
-	created time.Time                     // of the network
-	claims  map[identity.KeyID]time.Time  // each admin's latest date
-	removed map[identity.KeyID]bool       // admins whose dates count no more
-	members map[identity.UserID]time.Time // the begin of each user's latest prekey
-	highest time.Time                     // of all signed dates and former floors
-	refuted time.Time                     // no claim up to this is followed
-	signs   func() bool                   // an admin signs by this very clock
+	created time.Time                    // of the network
+	claims  map[identity.KeyID]time.Time // each admin's latest date
+	removed map[identity.KeyID]bool      // admins whose dates count no more
+	highest time.Time                    // of all signed dates and former floors
+	refuted time.Time                    // no claim up to this is followed
+	signs   func() bool                  // an admin signs by this very clock
 }
 
 // NewClock returns a clock over now, with the floor kept from the last run.
@@ -94,7 +90,7 @@ func NewClock(now func() time.Time, floor time.Time) *Clock {
 	mark := now()
 	return &Clock{
 		now: now, proven: bound{mark: mark}, floor: bound{at: floor.Round(0), mark: mark}, followed: bound{mark: mark},
-		claims: map[identity.KeyID]time.Time{}, removed: map[identity.KeyID]bool{}, members: map[identity.UserID]time.Time{},
+		claims: map[identity.KeyID]time.Time{}, removed: map[identity.KeyID]bool{},
 		signs: func() bool { return false },
 	}
 }
@@ -165,7 +161,8 @@ func (c *Clock) Corroborated() bool {
 	defer c.mu.Unlock()
 	now := c.now()
 	wall, lowest := c.read(now)
-	return c.voucher(wall, lowest) != VouchedNot && later(wall, lowest).Sub(c.proven.on(now)) <= agreement
+	proven := c.voucher(wall, lowest) != VouchedNot && later(wall, lowest).Sub(c.proven.on(now)) <= agreement
+	return proven || c.hasAdopted(now)
 }
 
 // VouchedBy returns the best of what vouches for Now as it stands: for the
@@ -269,42 +266,22 @@ func (c *Clock) weigh(now time.Time) {
 		if date.Sub(lowest) > agreement {
 			c.refuted = date
 		}
-	case lowest.Sub(wall) >= agreement || c.outvoted(wall, lowest):
+	case lowest.Sub(wall) >= agreement || c.outvoted(wall):
 		c.followed, c.under = bound{date, now, signer}, VouchedAdmin
 	}
 }
 
-// outvoted reports whether two admins, or most users and at least two, are ahead of
-// the local clock. A board without a battery often starts with the time at which it was
-// switched off, which its floor does not give away. Users do not outvote a clock that is
-// trusted or ran while off, because they may date their prekeys by that one admin's time.
-func (c *Clock) outvoted(wall, lowest time.Time) bool {
-	admins, users := 0, 0
+// outvoted reports whether two admins are ahead of the local clock. A board without a battery
+// often starts with the time at which it was switched off, which its floor does not give away.
+// The dates of users' prekeys are no evidence: they may all follow one admin's clock.
+func (c *Clock) outvoted(wall time.Time) bool {
+	admins := 0
 	for _, t := range c.claims {
 		if t.Sub(wall) > agreement && t.After(c.refuted) {
 			admins++
 		}
 	}
-	for _, t := range c.members {
-		if t.Sub(wall) > prekeyLead {
-			users++
-		}
-	}
-	isSet := c.hardware == hardwareRan || c.voucher(wall, lowest) != VouchedNot
-	byUsers := !isSet && users >= 2 && 2*users > len(c.members)
-	return admins >= 2 || byUsers
-}
-
-// witness takes the begin of a user's prekey. It can second an admin's date, and
-// moves nothing by itself.
-func (c *Clock) witness(user identity.UserID, begin time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	defer c.announceChange(c.snapshot(c.now()))
-	c.members[user] = later(c.members[user], begin)
-	if now := c.now(); begin.Sub(now) > prekeyLead {
-		c.weigh(now)
-	}
+	return admins >= 2
 }
 
 // found takes the time at which the network was made: a clock before it was never set.
@@ -372,6 +349,7 @@ func (c *Clock) Receive(t time.Time) {
 	now := c.now()
 	wall, lowest := c.read(now)
 	switch shift := t.Sub(now.Round(0)); {
+	case c.certain(now) && t.Sub(wall).Abs() > agreement: // also if it agrees with a corrected local clock
 	case shift.Abs() <= agreement:
 		c.confirm(t, now)
 	case c.certain(now) || c.proven.on(now).Sub(t) >= agreement:
@@ -450,7 +428,7 @@ type ClockEvidence struct {
 	Signer  identity.KeyID `cbor:"4,keyasint"` // on whose word the floor rests
 
 	Hardware uint8 `cbor:"5,keyasint,omitempty"` // whether the local clock ran while the machine was last off
-	Shifted  bool  `cbor:"6,keyasint,omitempty"` // a confirmed time stood in for the local clock
+	Shifted  int64 `cbor:"6,keyasint,omitempty"` // the confirmed time that stood in for the local clock, or 0
 }
 
 // Evidence returns what to keep with Floor.
@@ -459,7 +437,10 @@ func (c *Clock) Evidence() ClockEvidence {
 	defer c.mu.Unlock()
 	now := c.now()
 	e := ClockEvidence{Proven: c.proven.on(now).Unix(), Highest: c.highest.Unix(), Refuted: c.refuted.Unix(), Signer: c.floor.signer}
-	e.Hardware, e.Shifted = c.hardware, c.isShifted(now) && !c.shiftByGPS
+	e.Hardware = c.hardware
+	if c.isShifted(now) && !c.shiftByGPS {
+		e.Shifted = now.Add(c.shift).Unix()
+	}
 	if c.followed.on(now).After(c.floor.on(now)) {
 		e.Signer = c.followed.signer
 	}
@@ -477,9 +458,9 @@ func (c *Clock) Restore(e ClockEvidence, signs func() bool) {
 	c.proven.raise(time.Unix(e.Proven, 0), now, identity.KeyID{})
 	c.floor.raise(time.Unix(e.Proven, 0), now, identity.KeyID{})
 	c.hardware = e.Hardware
-	if proven := c.proven.on(now); e.Shifted && proven.After(now.Round(0)) {
+	if last := time.Unix(e.Shifted, 0); last.After(now) {
 		// Nobody has set the local clock. Resume where the last run ended, as a stopped clock does.
-		c.correct(proven, now)
+		c.correct(last, now)
 		c.hardware = hardwareStopped
 	}
 }

@@ -270,7 +270,7 @@ func TestASecondedDateIsFollowed(t *testing.T) {
 	b.hear(n.dated(date), n.prekey(people[0].device, 110), n.prekey(people[1].device, 110))
 	b.shows("an admin and half of the users", today)
 	b.hear(n.prekey(people[2].device, 300))
-	b.shows("an admin and most users", date)
+	b.shows("an admin and most users, who may have that admin's time", today)
 }
 
 // A clock that was never set has nothing better than one admin's word, until that is

@@ -1,6 +1,10 @@
 package roster
 
-import "time"
+import (
+	"time"
+
+	"outrider/mesh/identity"
+)
 
 const (
 	// precision is the largest difference between two times that is not worth a correction.
@@ -70,21 +74,31 @@ func (c *Clock) Rebooted(lastReading time.Time) {
 
 // Adopt takes a time that an admin's node has just stated and an independent clock has
 // confirmed. That time is trusted, and stands in for the local clock until somebody sets that.
-// Adopt refuses it if this node's own NTP, GPS or operator has decided, or if a later time is
-// proven.
+// It is not proven, so NTP or a later call can take it back. Adopt refuses it if this node's own
+// NTP, GPS or operator has decided, if a later time is proven, or if it is over an hour ahead of a
+// local clock that is known to be set.
 func (c *Clock) Adopt(t time.Time) (adopted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
 	defer c.announceChange(c.snapshot(now))
-	decidedHere := c.certain(now) && c.confirmedBy != BasisNetwork
-	if decidedHere || c.proven.on(now).Sub(t) >= tolerance {
+	wall, lowest := c.read(now)
+	decidedHere := c.certain(now) && !c.hasAdopted(now)
+	signed := c.voucher(wall, lowest) != VouchedNot && !c.certain(now)
+	overrunsSetClock := (signed || c.hardware == hardwareRan) && t.Sub(wall) > agreement
+	if decidedHere || overrunsSetClock || c.proven.on(now).Sub(t) > time.Minute {
 		return false
 	}
-	c.settle(t, now, VouchedAdmin)
+	c.refute(t, now)
+	c.floor, c.followed, c.under = c.proven, bound{mark: now}, VouchedAdmin
+	c.floor.raise(t, now, identity.KeyID{})
 	c.correct(t, now)
 	c.by, c.sourced, c.confirmedBy = VouchedAdmin, true, BasisNetwork
 	return true
+}
+
+func (c *Clock) hasAdopted(now time.Time) bool {
+	return c.certain(now) && c.confirmedBy == BasisNetwork
 }
 
 // SetByOperator takes the time from the operator, which outranks all other evidence. If the

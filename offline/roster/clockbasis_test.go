@@ -33,6 +33,9 @@ func TestAStoredDateDoesNotVouchForAStoppedClock(t *testing.T) {
 	b.reboot(day)
 	b.hear(n.dated(b.wall))
 	want("with a clock that ran", BasisSigned, true)
+	if b.c.Adopt(nextYear) {
+		t.Error("the network moves a clock that is set, want it refused")
+	}
 }
 
 func TestAnAdoptedTimeStandsInForTheLocalClock(t *testing.T) {
@@ -42,8 +45,11 @@ func TestAnAdoptedTimeStandsInForTheLocalClock(t *testing.T) {
 		t.Fatal("the network's time is not corroborated, want it to be")
 	}
 	b.c.Receive(nextYear)
-	if b.c.Adopt(today) {
-		t.Error("an earlier time is adopted, want it refused")
+	if !b.c.Adopt(nextYear) || !b.c.Adopt(date) {
+		t.Error("a wrong time is not taken back, want it corrected")
+	}
+	if b.c.Adopt(epoch.Add(-10 * time.Minute)) {
+		t.Error("a time before a proven one is adopted, want it refused")
 	}
 	b.shows("adopted", date)
 	if got := b.c.Basis(); got != BasisStopped {

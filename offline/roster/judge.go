@@ -153,10 +153,10 @@ func (r *Roster) carriedSigner(o *object, is func(identity.Certificate) bool, ne
 
 // deviceUpward is upward for a device. The certificates that it carries may be of an
 // admin who was removed since, or of a ticket that the user's final certificate has
-// closed. It then rests on the best known certificate of the same user key.
+// closed, or may have expired. It then rests on the best known certificate of the same user key.
 func (r *Roster) deviceUpward(c identity.Certificate, carried []identity.Chain) (identity.Chain, error) {
 	chain, err := r.upward(c, carried)
-	if err == nil && (r.state.void(chain) || r.state.ticketClosed(chain)) {
+	if err == nil && (r.state.void(chain) || r.state.ticketClosed(chain) || errors.Is(r.inTime(chain.Parents()), identity.ErrExpired)) {
 		if known := r.state.issuerChain(c); known != nil {
 			return append(identity.Chain{c}, known...), nil
 		}

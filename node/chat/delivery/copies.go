@@ -50,7 +50,7 @@ func (c *copies) Open() error {
 }
 
 // AfterRollback starts over because the vault may have lost its latest commits.
-func (c *copies) AfterRollback() error { return c.startOver(c.Cfg.Clock.Now(), 0) }
+func (c *copies) AfterRollback() error { return c.startOver(chat.CredentialTime(c.Cfg.Clock), 0) }
 
 // startOver resets the keyring after a restore at the given time, so that no message key is
 // used twice. The folder argument is Config.Restored in Unix milliseconds, or 0 if the restore
@@ -121,7 +121,7 @@ func (c *copies) handleRollback(ctx context.Context, ownMessage bool) {
 	if c.board.Back.Retired > 0 || ownMessage && c.board.Back.At > 0 || !ownMessage && !c.epochs.RekeyDue("startover") {
 		return
 	}
-	if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
+	if err := c.startOver(chat.CredentialTime(c.Cfg.Clock), 0); err != nil {
 		c.Cfg.Log.Warn("chat: this device seems restored from a backup, but cannot start over yet", "err", err)
 		return
 	}
@@ -168,7 +168,7 @@ func (c *copies) run(ctx context.Context) error {
 			}
 		case c.board.Back.Retired == 0:
 			// The roster has prekeys that this device created and has since forgotten.
-			if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
+			if err := c.startOver(chat.CredentialTime(c.Cfg.Clock), 0); err != nil {
 				return err
 			}
 		}
@@ -177,7 +177,7 @@ func (c *copies) run(ctx context.Context) error {
 		return nil
 	}
 	if c.lostRows.unannounced() && !c.arch.Archives() {
-		if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
+		if err := c.startOver(chat.CredentialTime(c.Cfg.Clock), 0); err != nil {
 			return err
 		}
 	}

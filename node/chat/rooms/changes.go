@@ -208,7 +208,8 @@ func (rs *Rooms) draft(r *replica, c room.Change) (envelope.SignedOp, error) {
 
 func (rs *Rooms) sign(op envelope.Op) (envelope.SignedOp, error) {
 	rand.Read(op.Nonce[:])
-	op.Sent = uint64(rs.stamps.Next())
+	// Steps are compared with the dates of messages, so a clock that once was fast must not date them.
+	op.Sent = uint64(min(rs.stamps.Next(), rs.NowMS()+time.Minute.Milliseconds()))
 	return rs.epochs.Ring.SignOp(op)
 }
 

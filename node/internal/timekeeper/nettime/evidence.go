@@ -64,7 +64,16 @@ func (e *evidence) ballot(nodes map[identity.NodeID]reading) ballot {
 	for _, id := range slices.SortedFunc(maps.Keys(nodes), identity.NodeID.Compare) {
 		b.others = append(b.others, nodes[id])
 	}
+	b.others = slices.DeleteFunc(b.others, e.isOutlived)
 	return b
+}
+
+// isOutlived reports whether a reading of a weak source no longer counts, even if the node
+// follows it: an old one against a clock that runs, and a copy of this node's own former GPS time.
+func (e *evidence) isOutlived(r reading) bool {
+	old := r.weight() == weightPhone && e.own.source > sourceStopped && e.own.taken-r.taken > readingLife
+	returned := r.source == sourceReceiver && r.relayed && r.origin == e.own.origin
+	return old || returned
 }
 
 // phone returns the time on which most phones at this node agree. Of equals it prefers the shown
@@ -128,7 +137,8 @@ func (e *evidence) wouldMatter(r reading) bool {
 	}
 	improves := after.lead.rank() > before.lead.rank() && after.lead.weight() > 0
 	confirms := after.confirmed && !before.confirmed && !e.hasAdopted()
-	return !after.lead.agrees(before.lead) || improves || confirms || dissentEnds
+	allowsRenewal := e.own.admin && after.seconded && !before.seconded && !e.own.agrees(after.lead)
+	return !after.lead.agrees(before.lead) || improves || confirms || allowsRenewal || dissentEnds
 }
 
 // hasAdopted reports whether the own clock has already taken the shown time from the network.

@@ -169,10 +169,14 @@ func (x *exchange) ask(about noteID, now time.Duration) {
 	if len(x.doubted) < maxEchoes/2 {
 		x.doubted = append(x.doubted, about)
 	}
-	if x.askAt == never {
-		allowedIn := x.questions.ReserveN(limiterTime(now), 1).DelayFrom(limiterTime(now))
-		x.askAt = now + allowedIn + time.Duration(x.random.Int64N(int64(x.window)+1))
+	if x.askAt != never {
+		return
 	}
+	x.askAt = now + x.questions.ReserveN(limiterTime(now), 1).DelayFrom(limiterTime(now))
+	if x.lastAsk != never {
+		x.askAt = max(x.askAt, x.lastAsk+patience+2*x.window)
+	}
+	x.askAt += time.Duration(x.random.Int64N(int64(x.window) + 1))
 }
 
 // deadline returns when due may next return a note.

@@ -11,7 +11,12 @@ import (
 var sample = note{UnixMS: uint64(right.UnixMilli()), Source: sourceGPS, Origin: &origin{1}, AgeMin: 3, Asks: true, Echoes: []echo{{ID: noteID{2}, AgeS: 4}}}
 
 func TestANoteProvesItsSigner(t *testing.T) {
-	key, admin := identity.GenerateKey(), identity.GenerateKey().Public()
+	key, err := identity.NewPrivateKey()
+	other, otherErr := identity.NewPrivateKey()
+	if err := errors.Join(err, otherErr); err != nil {
+		t.Fatal(err)
+	}
+	admin := other.Public()
 	to := address{scopeUnit, identity.NetworkSecret{Generation: 1}}
 	payload, err := to.seal(key, sample)
 	if err != nil {

@@ -101,9 +101,11 @@ func (r reading) agrees(other reading) bool { return near(r.zero, other.zero, to
 func near(a, b time.Time, within time.Duration) bool { return a.Sub(b).Abs() <= within }
 
 // seconds reports whether r is independent evidence for another reading. One forged signal can
-// reach every GPS receiver, so those do not second each other.
+// reach every GPS receiver, and one phone can visit every node, so those do not second their like.
+// Boards that were switched off together agree without being right.
 func (r reading) seconds(other reading) bool {
-	derived := r.relayed || (r.source == sourceAdmin && !r.local)
-	sameSignal := r.source.isGPS() && other.source.isGPS()
-	return r.source != sourceNone && !derived && !sameSignal && !r.slow && r.agrees(other)
+	derived := r.relayed || (!r.local && (r.source == sourceAdmin || r.source == sourceStopped))
+	bothGPS := r.source.isGPS() && other.source.isGPS()
+	bothPhones := r.source == sourcePhone && other.source == sourcePhone
+	return r.source != sourceNone && !derived && !bothGPS && !bothPhones && !r.slow && r.agrees(other)
 }

@@ -103,7 +103,10 @@ func (s *Service) Run(ctx context.Context) error {
 func (s *Service) round(ctx context.Context) (wait time.Duration) {
 	admins := s.adminNodes()
 	newSecret := s.post.watch(s.d.Roster.Secrets(), s.d.Core != nil || admins[s.self])
-	arrived := s.post.receive(ctx, s.isMember)
+	arrived := s.post.receive(ctx, func(id identity.NodeID) bool {
+		_, member := s.d.Roster.Node(id)
+		return member || admins[id] // an admin's node needs the time to renew its own certificate
+	})
 	neighbours := s.d.Neighbours()
 	window := s.window(len(neighbours))
 	now := s.d.Agent.Elapsed()
@@ -152,6 +155,7 @@ func (s *Service) send(ctx context.Context, to scope) time.Duration {
 	var id noteID
 	var err error
 	if due {
+		s.d.Log.Debug("sending a time note", "source", n.Source.String(), "asks", n.Asks, "echoes", len(n.Echoes))
 		id, err = s.post.submit(ctx, to, n)
 		s.d.Wake()
 	}
@@ -165,11 +169,6 @@ func (s *Service) send(ctx context.Context, to scope) time.Duration {
 		x.made(id, now)
 	}
 	return x.deadline()
-}
-
-func (s *Service) isMember(id identity.NodeID) bool {
-	_, ok := s.d.Roster.Node(id)
-	return ok
 }
 
 // adminNodes returns the nodes that hold an admin's key, and so renew certificates.

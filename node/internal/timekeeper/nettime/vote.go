@@ -10,7 +10,7 @@ import (
 type ballot struct {
 	own    reading   // the clock by which the node judges certificates
 	others []reading // from phones, the core and other nodes
-	floor  time.Time // a reading with an earlier zero is known to be wrong
+	floor  time.Time // a reading with an earlier zero contradicts what is known to have passed
 	shown  time.Time // the zero of the time that the node shows so far
 }
 
@@ -63,7 +63,8 @@ func (b ballot) winner(all []reading) reading {
 	for _, r := range all {
 		s := b.supportFor(r, all)
 		tooFarAhead := r.zero.Sub(b.own.zero) > maxLead && s.weight < weightAdmin
-		if r.source == sourceNone || r.zero.Before(b.floor) || tooFarAhead {
+		tooFarBack := r.zero.Before(b.floor) && (!r.authoritative() || s.weight <= weightAdmin)
+		if r.source == sourceNone || tooFarAhead || tooFarBack {
 			continue
 		}
 		order := comparePrecision(r, best)

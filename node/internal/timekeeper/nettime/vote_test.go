@@ -57,7 +57,8 @@ func TestVote(t *testing.T) {
 		"copies count once":            {own: stopped, others: []reading{admin, at(2, sourceNTP, day).through(3), at(2, sourceNTP, day).through(4)}},
 		"a corrected source":           {own: stopped, others: []reading{at(1, sourcePhone, day).through(2), at(1, sourcePhone, 0)}},
 		"the own NTP":                  {own: at(0, sourceNTP, 0), others: []reading{at(1, sourceGPS, day).ofAdmin(), at(2, sourcePhone, day)}, dissent: sourceGPS},
-		"below the floor":              {own: stopped, others: []reading{at(1, sourceNTP, -9*day).ofAdmin(), at(2, sourcePhone, -9*day)}, off: -3 * day, dissent: sourceNTP},
+		"below the floor":              {own: stopped, others: []reading{at(1, sourceNTP, -9*day), at(2, sourceGPS, -9*day)}, off: -3 * day, dissent: sourceNTP},
+		"a correction below the floor": {own: stopped, others: []reading{at(1, sourceNTP, -9*day).ofAdmin(), at(2, sourcePhone, -9*day)}, off: -9 * day, confirmed: true},
 		"a phone years ahead":          {own: stopped, others: []reading{at(0, sourcePhone, 900*day)}, off: -3 * day, dissent: sourcePhone},
 	} {
 		v := ballot{own: c.own, others: c.others, floor: right.Add(-4 * day)}.decide()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,35 +24,58 @@ func ClockCmd(a *cli.App) *cobra.Command {
 		Example: "  outrider clock confirm 2026-11-22",
 	}
 	c.AddCommand(&cobra.Command{
-		Use:   "confirm DATE",
+		Use:   "confirm DATE [TIME]",
 		Short: "Tell the node that this machine's clock is right",
 		Long: `Confirm makes the node trust this machine's clock, whatever dates it has seen
 before. Use it after a long time in storage, or after a wrong date has reached
 the node. DATE is today's date, as YYYY-MM-DD. It must match the clock, or
 else the time that the node has learnt from others, which is then confirmed.
+If it matches both and they differ, add the time of day as HH:MM.
 
 Take the date from a calendar, not from this machine. By a wrong date, the node
 can delete messages early or accept expired certificates.`,
 		Example:     "  outrider clock confirm 2026-11-22",
-		Args:        cobra.ExactArgs(1),
+		Args:        cobra.RangeArgs(1, 2),
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			now := time.Now()
-			if _, err := time.Parse(time.DateOnly, args[0]); err != nil {
-				return cli.UsageError("DATE must be today's date, as YYYY-MM-DD")
-			}
-			shown := now.Format(time.DateOnly)
-			if shown != args[0] {
-				now = nodeTime(cmd.Context(), a)
-			}
-			if now.Format(time.DateOnly) != args[0] {
-				return &cli.Failure{Exit: cli.ExitConflict, Code: "wrong_state", Message: "this machine's clock says " + shown, Hint: "set the clock (date -s), then try again"}
+			now, err := chooseTime(args, time.Now(), nodeTime(cmd.Context(), a))
+			if err != nil {
+				return err
 			}
 			in := wire.ClockConfirmation{Now: now}
 			return a.Do(cmd.Context(), http.MethodPost, "/v1/clock/confirm", in, &in, func() { a.Printf("the clock is confirmed: %s\n", now.Format("2006-01-02 15:04 MST")) })
 		},
 	})
 	return c
+}
+
+// chooseTime returns the machine's time or the node's, whichever matches the typed date and time of day.
+func chooseTime(args []string, machine, node time.Time) (time.Time, error) {
+	const sameTime, typingSlack = 2 * time.Minute, 10 * time.Minute
+	layout := time.DateOnly
+	if len(args) > 1 {
+		layout += " 15:04"
+	}
+	typed, err := time.ParseInLocation(layout, strings.Join(args, " "), machine.Location())
+	if err != nil {
+		return typed, cli.UsageError("DATE must be today's date, as YYYY-MM-DD, and TIME the time of day, as HH:MM")
+	}
+	matches := func(t time.Time) bool { return t.Format(time.DateOnly) == args[0] }
+	if len(args) > 1 {
+		nearest := min(machine.Sub(typed).Abs(), node.Sub(typed).Abs(), typingSlack)
+		matches = func(t time.Time) bool { return t.Sub(typed).Abs() <= nearest }
+	}
+	refusal := &cli.Failure{Exit: cli.ExitConflict, Code: "wrong_state", Message: "this machine's clock says " + machine.Format(layout), Hint: "set the clock (date -s), then try again"}
+	switch {
+	case matches(machine) && matches(node) && node.Sub(machine).Abs() > sameTime:
+		refusal.Message = fmt.Sprintf("this machine's clock says %s, and the node has learnt %s", machine.Format("15:04 MST"), node.Format("15:04 MST"))
+		refusal.Hint = "add the time from a watch: outrider clock confirm " + args[0] + " HH:MM"
+	case matches(machine):
+		return machine, nil
+	case matches(node):
+		return node, nil
+	}
+	return typed, refusal
 }
 
 // nodeTime returns the time that the running node shows, or else the machine's.
