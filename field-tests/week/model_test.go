@@ -48,7 +48,7 @@ func chooseScripts(t *testing.T) map[string]string {
 		clear(scripts)
 	}
 	for seed := first; seed < first+count; seed++ {
-		scripts[fmt.Sprint("seed=", seed)] = drawScript(seed).String()
+		scripts[fmt.Sprint("seed=", seed)] = withClocks(drawScript(seed), seed).String()
 	}
 	return scripts
 }

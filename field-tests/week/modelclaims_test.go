@@ -55,7 +55,7 @@ func (l *mail) erasureKnown(u *user) bool {
 
 // downtimeCounts tells whether every node knows for how long it was switched off.
 func (m *model) downtimeCounts() bool {
-	return !slices.ContainsFunc(m.hosts, func(h *host) bool { return !h.ntp || h.wrongClock })
+	return !slices.ContainsFunc(m.hosts, func(h *host) bool { return !h.ntp || h.stops || h.wrongClock })
 }
 
 // checkNewKey: a new key gets nothing that the sender knew the person to have had. In a hardened

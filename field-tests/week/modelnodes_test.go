@@ -22,6 +22,9 @@ func (m *model) boot(h *host) {
 		return
 	}
 	h.started, h.segments = m.now, m.segmentSizes(h)
+	if h.stops && !h.stoppedAt.IsZero() {
+		h.clockError.Add(-int64(time.Since(h.stoppedAt)))
+	}
 	m.start(h.board)
 }
 
@@ -51,6 +54,7 @@ func (m *model) switchOff(h *host) error {
 	}
 	m.endSessions(h)
 	m.halt(h.board)
+	h.stoppedAt = time.Now()
 	return nil
 }
 
@@ -229,6 +233,8 @@ func (m *model) setClock(u *user, offset string) error {
 func (m *model) correctClock(h *host) {
 	_ = m.switchOff(h) // it may be off already
 	h.clockError.Store(0)
+	h.forged.Store(false)
+	h.stoppedAt = time.Time{}
 	m.boot(h)
 	m.must(h.operate("POST /v1/clock/confirm", wire.ClockConfirmation{Now: time.Now()}, nil))
 }

@@ -119,6 +119,7 @@ func (m *model) rejoin(u, admin *user, link wire.AddedUser) error {
 	u.newKeys = append(u.newKeys, m.now)
 	m.noteNewDevice(u)
 	u.clockError.Store(0)
+	u.stoppedAt = time.Time{}
 	m.setAccess(byPacket, u.host, absent)
 	m.setAccess(byCore, u.host, absent)
 	m.boot(u.host)

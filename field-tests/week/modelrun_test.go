@@ -193,6 +193,7 @@ func (m *model) settle(stage string) {
 	}
 	m.watch()
 	m.await(stage+": FLASH", start, flashBound, (*model).lateFlash, wait)
+	m.await(stage+": the time", start, time.Minute, (*model).unsharedTime, wait)
 	m.await(stage+": mail", start, arrivalBound, (*model).unsettled, carry)
 	m.await(stage+": the archive", start, m.archiveBound(), (*model).unarchived, carry)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh/identity"
@@ -49,6 +50,11 @@ type host struct {
 	fills      bool // the script fills its disk
 	wrecked    bool // until a new node replaces it
 	wrongClock bool // at any time
+
+	stops     bool        // its clock stands still while it is off
+	stoppedAt time.Time   // when it was last switched off
+	forged    atomic.Bool // NTP vouches for its wrong clock
+	setAt     int         // when an operator last set its time
 
 	started  int              // last
 	segments map[string]int64 // the sizes of its files of bundles at that start

@@ -170,6 +170,10 @@ func (m *model) prepare(s step) {
 		for _, h := range m.hosts {
 			h.ntp = s.arg == "-" || slices.Contains(m.members(u, s.arg), h)
 		}
+	case "nobattery":
+		for _, h := range m.members(u, s.arg) {
+			h.stops = true
+		}
 	case string(byCore):
 		for _, h := range m.members(u, s.arg) {
 			h.gateway = true
@@ -179,7 +183,7 @@ func (m *model) prepare(s step) {
 
 func (h *host) equip(o *node.Options, l *nodeRun) {
 	l.socket.api.Rooms = true
-	o.Around.Synced = func() bool { return h.ntp && h.clockError.Load() == 0 }
+	o.Around.Synced = func() bool { return h.forged.Load() || (h.ntp && !h.stops && h.clockError.Load() == 0) }
 	if !h.fills {
 		o.Around.Disk = nil // the real one is faster
 	}
