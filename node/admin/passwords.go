@@ -87,7 +87,7 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 	}
 	known, _ := r.User(user)
 	defer h.Act()()
-	if err := h.Host(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password, Now: a.office.Clock.Now()}); err != nil {
+	if err := h.Host(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password, Now: a.office.Devices.now()}); err != nil {
 		return Restored{}, Sorted(err)
 	}
 	a.office.Published()

@@ -99,7 +99,7 @@ func ArchiveAbsence(cfg *chat.Config, u identity.UserID) (a chat.ArchiveAbsence)
 	if _, ok := placeholder(cfg, u); !ok {
 		return a
 	}
-	now, devices := cfg.Clock.Now(), cfg.Roster.Devices(u)
+	now, devices := chat.CredentialTime(cfg.Clock), cfg.Roster.Devices(u)
 	presentAt := func(at time.Time) bool {
 		return slices.ContainsFunc(devices, func(d chat.Device) bool {
 			certified := at.Equal(now) || at.Before(d.Chain.Until())
