@@ -25,7 +25,7 @@ func (n *member) chatConfig() chat.Config {
 		Self: n.home.ID(), Network: n.root.ID(), TagKeys: n.tagKeys(), MaxTTL: d, MaxDelay: d,
 		ReplyKeys: n.cfg.LinkClass() != cla.Radio, NoLastResort: n.root.Preset() == identity.PresetOpsec,
 		Channel: func() chat.Channel { return monitor.Thinnest(n.agent.Channels()) }, Unmarked: n.root.Preset() == identity.PresetOpsec,
-		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
+		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
 		Emergency:     pocket.Emergency,
@@ -77,4 +77,19 @@ func (n *member) takDeps() tak.Deps {
 		Clear:   func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
 		Changed: n.conditions.Next, GraceEnds: n.guard.GraceEnds,
 	}
+}
+
+// outgrown is chat's Outgrown. The content of replaced keys counts as moved only after a checkpoint.
+// Otherwise a damaged journal would bring it back, and the new keys could not open the account.
+func (n *member) outgrown(user identity.UserID) (uint32, func() error, error) {
+	number, markMoved, err := n.home.Accounts.Outgrown(user)
+	if markMoved == nil {
+		return number, nil, err
+	}
+	return number, func() error {
+		if err := n.store.Checkpoint(); err != nil {
+			return err
+		}
+		return markMoved()
+	}, err
 }

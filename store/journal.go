@@ -132,3 +132,15 @@ func (s *Store) format() []byte {
 	}
 	return []byte{formatVersion}
 }
+
+// Checkpoint moves all changes so far out of the journal, so that damage to it cannot undo them.
+// Call it before recording in another file that they were made. On a full disk they stay there.
+func (s *Store) Checkpoint() error {
+	if !s.index.Active() {
+		return nil
+	}
+	if err := s.index.AfterCheckpoint(func() {}); err != nil {
+		return fmt.Errorf("store: checkpoint: %w", err)
+	}
+	return s.sync()
+}
