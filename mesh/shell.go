@@ -94,7 +94,7 @@ type Shell struct {
 	stall    syncStall
 
 	base      Time
-	start     time.Time
+	uptime    uptime      // since base
 	uncertain atomic.Bool // time switched off was counted as zero
 
 	mu       sync.Mutex // guards what follows
@@ -254,7 +254,7 @@ func (s *Shell) carryOut(outs []Output, alarm *time.Timer) {
 	}
 }
 
-func (s *Shell) now() Time { return s.base.Add(time.Since(s.start)) }
+func (s *Shell) now() Time { return s.base.Add(s.uptime.elapsed()) }
 
 // post hands an input to the machine; false if the shell has ended.
 func (s *Shell) post(in Input) bool {
@@ -300,7 +300,8 @@ func (s *Shell) restore() (*Machine, error) {
 			base = base.Add(max(0, off))
 		}
 	}
-	s.base, s.start = base, time.Now()
+	s.base = base
+	s.uptime.begin(timeSuspended)
 	s.carryOut(m.Step(s.now(), Started{}), time.NewTimer(time.Hour))
 	return m, nil
 }
