@@ -180,7 +180,7 @@ func (ic *incoming) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m 
 
 // newIncoming makes the record of a received message.
 func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) (*history.Record, error) {
-	left := ic.stamps.Remaining(m.Inner, b.Hop)
+	age, left := ic.stamps.Lifespan(m.Inner, b)
 	if left <= 0 {
 		return nil, errLate
 	}
@@ -189,9 +189,6 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 		TTL: int64(m.Inner.TTL / time.Second), Ends: ic.Elapsed() + int64(left/time.Second), Burn: int64(m.Inner.Burn / time.Second),
 		Hops: history.HopsOf(b, m.Inner), Sole: m.ReaderPurges, Clone: m.Clone, Form: m.Form, State: chat.StateDelivered,
 		Sealed: &history.SealedRecord{ID: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Barred: ic.rules.barred(m),
-	}
-	if ic.stamps.Passed(m.Inner) == 0 && ic.Cfg.Agent.Unaged(ev.ID) {
-		r.Run = ic.naps.Began() - 1 // its time began before this run
 	}
 	c := ic.epochs.OfMessage(m)
 	if c.IsZero() && m.User == ic.User {
@@ -211,6 +208,11 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 	if err := r.FillContent(m.Inner); err != nil {
 		return nil, err
 	}
+	r.SetAge(age)
+	if ic.Cfg.Agent.Unaged(ev.ID) {
+		r.Run = ic.naps.Began() - 1 // its time began before this run
+		r.Transit.Unaged = !ic.Cfg.Clock.Trusted()
+	}
 	if len(m.Inner.Beside) > 0 {
 		fileTAKPosition(ic.Cfg, r)
 	}
@@ -221,7 +223,7 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 // newer is true when a later one is here already, or comes in the same batch.
 func (ic *incoming) replaceLive(o *Opening, r *history.Record) (newer bool, err error) {
 	for _, other := range o.visible {
-		if other.Live() && other.From == r.From && other.To() == r.To() && bytes.Equal(other.Track(), r.Track()) && other.SentMS > r.SentMS {
+		if other.Live() && other.From == r.From && other.To() == r.To() && bytes.Equal(other.Track(), r.Track()) && ic.isLater(other, r) {
 			return true, nil
 		}
 	}
@@ -230,7 +232,7 @@ func (ic *incoming) replaceLive(o *Opening, r *history.Record) (newer bool, err 
 	switch {
 	case err != nil:
 		return false, err
-	case old != nil && old.SentMS > r.SentMS:
+	case old != nil && ic.isLater(old, r):
 		return true, nil
 	case old != nil:
 		r.Read = r.Read || old.Read && r.Updates(old)
@@ -241,6 +243,17 @@ func (ic *incoming) replaceLive(o *Opening, r *history.Record) (newer bool, err 
 	ic.hist.KeepWay(o.T, r)
 	o.T.Add(ic.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 	return false, nil
+}
+
+// isLater reports whether a device sent position a after b. Its timestamps decide, unless just
+// one of them is far ahead of a trusted clock: that one would hide all later positions.
+func (ic *incoming) isLater(a, b *history.Record) bool {
+	const farMS = int64(time.Hour / time.Millisecond)
+	first, last := min(a.SentMS, b.SentMS), max(a.SentMS, b.SentMS)
+	if ic.Cfg.Clock.Trusted() && last-max(first, ic.NowMS()) > farMS {
+		return ic.stamps.Wrote(a).After(ic.stamps.Wrote(b))
+	}
+	return a.SentMS > b.SentMS
 }
 
 // liveKey names the newest position of a track.

@@ -61,6 +61,8 @@ type Address struct {
 	// Stays is set for content that later members also receive (items and saved files). Such
 	// content may be sent to a room that has no other member yet.
 	Stays bool
+	// Age is how long ago the message was written, if it has waited in a client's outbox.
+	Age time.Duration
 }
 
 // An outbox sends one user's messages: it stores each, encrypts ("seals") it, and hands the
@@ -110,7 +112,7 @@ func (ob *outbox) Send(ctx context.Context, a Address, act Act, fill func(r *his
 		return nil, false, why
 	}
 	defer ob.hist.Writer.Lazily(r.Transient())()
-	if err := ob.putOutgoing(ctx, t, r); err != nil {
+	if err := ob.putOutgoing(ctx, t, r, a.Age); err != nil {
 		return nil, false, err
 	}
 	if err := ob.advance(ctx, r); errors.Is(err, chat.ErrFull) && !r.Taken() {
@@ -139,6 +141,8 @@ func (ob *outbox) CheckAddress(addr *Address) error {
 		return fmt.Errorf("chat: unknown precedence: %w", chat.ErrInvalid)
 	case addr.Ttl < chat.MinTTL:
 		return fmt.Errorf("chat: time to live is at least %v: %w", chat.MinTTL, chat.ErrInvalid)
+	case addr.Age < 0 || addr.Age > ob.Cfg.MaxTTL-chat.MinTTL:
+		return &chat.Plain{Text: "it was written longer ago than any message may live; write it again", Is: chat.ErrInvalid}
 	case len(ob.undelivered.Ids) >= chat.MaxOutstanding:
 		return chat.ErrTooMany
 	}
@@ -159,9 +163,24 @@ func (ob *outbox) newOutgoing(a Address) *history.Record {
 	}
 }
 
-// putOutgoing commits the row of a new message and marks it as unsent.
-func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Record) error {
+// backdate dates a new message, and starts its lifetime, age ago. If that leaves no time to
+// deliver it, the author has chosen to send it late, and its lifetime counts from now.
+func (ob *outbox) backdate(r *history.Record, age time.Duration) {
+	seconds := int64(age / time.Second)
+	if seconds == 0 {
+		return
+	}
+	if r.TTL-seconds < int64(chat.MinTTL/time.Second) {
+		r.TTL = min(r.TTL+seconds, int64(ob.Cfg.MaxTTL/time.Second))
+	}
+	r.Ahead = min(r.Ahead+age.Milliseconds(), r.SentMS)
+	r.Ends = ob.Elapsed() + r.TTL - seconds
+}
+
+// putOutgoing commits the row of a new message and marks it as unsent. age is Address.Age.
+func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Record, age time.Duration) error {
 	ob.applyRoom(r)
+	ob.backdate(r, age)
 	r.Narrow()
 	if ob.isNote(r) {
 		r.Devices, r.Alone = ob.withWriter(r, nil), ob.alone()
@@ -294,9 +313,15 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if r.Replaces != nil {
 		before = r.Replaces.ID
 	}
-	sealed, err := ob.epochs.SealAfter(before, epoch, r.Prec, r.Left(ob.Elapsed()), ob.epochs.Shortest(epoch, inner), r.Live())
+	left := r.Left(ob.Elapsed())
+	sealed, err := ob.epochs.SealAfter(before, epoch, r.Prec, left, ob.epochs.Shortest(epoch, inner), r.Live())
 	if err != nil {
 		return false, err
+	}
+	if !history.EndsWithAnother(inner.Type) {
+		// The header's lifetime tells readers the whole minutes that the message has waited here.
+		// The bundle starts with the rest as its age.
+		sealed.Bundle.Hop = sealed.Bundle.Hop.Older(min(inner.TTL, sealed.Bundle.Header.Lifetime) - left)
 	}
 	r.ToNewKey = r.ToNewKey || newKey
 	return true, ob.storeSealed(ctx, r, sealed)

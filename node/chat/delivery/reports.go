@@ -78,8 +78,6 @@ func (ib *inbox) takeReport(ctx context.Context, o *Opening, ev chat.Arrived, b 
 		direct && m.User != ib.User && to != identity.With(ib.User),
 		!direct && !rooms.InDefault(ib.rooms, to, m.User):
 		return errReportWaits
-	case !alarm && ib.Cfg.Clock.Trusted() && int64(m.Inner.Sent) > ib.NowMS()+time.Hour.Milliseconds():
-		return errReportWaits // it would hide the device's later positions
 	case alarm && m.Device == ib.Device:
 		o.T.Finally(func(ctx context.Context) {
 			if err := ib.resendAlarm(ctx, b, m); err != nil {
@@ -102,7 +100,7 @@ func (ib *inbox) takeReport(ctx context.Context, o *Opening, ev chat.Arrived, b 
 // resendAlarm sends an alarm of this device's tracker as an ordinary item, which earlier releases
 // read too. It keeps its send time, so it neither alerts twice nor undoes a cancellation.
 func (ib *inbox) resendAlarm(ctx context.Context, b bundle.Bundle, m *envelope.Opened) error {
-	left := ib.stamps.Remaining(m.Inner, b.Hop)
+	_, left := ib.stamps.Lifespan(m.Inner, b)
 	if left <= 0 {
 		return errLate
 	}

@@ -46,6 +46,8 @@ type shares struct {
 	rules   *Rules
 	screens *screens
 	outbox  *outbox
+
+	started map[identity.Conversation]chat.MessageID // the shares that this session has started
 }
 
 // Start stores a new share, replacing any share to the same conversation.
@@ -85,6 +87,10 @@ func (sh *shares) Start(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, 
 	if err := sh.hist.CommitRows(context.WithoutCancel(ctx), t); err != nil {
 		return chat.LiveShare{}, err
 	}
+	if sh.started == nil {
+		sh.started = map[identity.Conversation]chat.MessageID{}
+	}
+	sh.started[to] = r.ID
 	return sh.liveView(to, r), nil
 }
 
@@ -195,7 +201,7 @@ func (sh *shares) tellEnd(ctx context.Context, to identity.Conversation, l liveR
 		r = sh.outbox.newOutgoing(Address{To: to, Ttl: min(chat.MaxLive, sh.Cfg.MaxTTL)})
 		t := sh.hist.Begin()
 		sh.outbox.PlaceLive(ctx, t, r, body)
-		if err := sh.outbox.putOutgoing(ctx, t, r); err != nil {
+		if err := sh.outbox.putOutgoing(ctx, t, r, 0); err != nil {
 			return err
 		}
 	}
@@ -259,9 +265,23 @@ func (sh *shares) LiveRecords() map[identity.Conversation]*liveRecord {
 		if err != nil {
 			continue
 		}
-		out[to] = sh.OpenShare(name, value)
+		r := sh.OpenShare(name, value)
+		if r != nil && !r.Over && r.ID == sh.started[to] {
+			sh.followClock(r)
+		}
+		out[to] = r
 	}
 	return out
+}
+
+// followClock moves a share's end date with a clock that was set. It is only for shares of this
+// session: for an earlier one, a step may stand for time that the node was off.
+func (sh *shares) followClock(r *liveRecord) {
+	const roundingMS = 2000
+	until := sh.NowMS() + (r.Ends-sh.Elapsed())*1000
+	if max(until-r.UntilMS, r.UntilMS-until) > roundingMS {
+		r.UntilMS = until
+	}
 }
 
 func (sh *shares) liveEnded(r liveRecord) bool {

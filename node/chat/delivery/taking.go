@@ -69,7 +69,8 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 	o.msgs = append(o.msgs, m)
 	ib.epochs.NoteHome(o.T, m.Device, ev.From)
 	if !ib.oldKeys.oldKey(m) {
-		ib.presence.note(o, m, b.Hop.AgeDuration())
+		age, _ := ib.stamps.Lifespan(m.Inner, b)
+		ib.presence.note(o, m, max(age, 0))
 	}
 	if visible && !o.unverified {
 		ib.replyKeys.Offer(o.T, m.Epoch, m.Device, epochs.OffersForMessage)
@@ -181,6 +182,7 @@ func (ib *inbox) refuse(o *Opening, ev chat.Arrived, m *envelope.Opened, why err
 // takeCall passes a call signalling message to Config.Calls after the batch is committed.
 func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error {
 	c, err := content.ParseCall(m.Inner.Body)
+	_, left := ib.stamps.Lifespan(m.Inner, b)
 	switch {
 	case err != nil:
 		return err
@@ -190,7 +192,7 @@ func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error
 		return nil
 	case ib.epochs.OfEpoch(m.Epoch).Kind != identity.Direct:
 		return nil // group call signalling is not supported here
-	case ib.stamps.Remaining(m.Inner, b.Hop) <= 0 || m.Inner.TTL > CallLife:
+	case left <= 0 || m.Inner.TTL > CallLife:
 		return errLate
 	}
 	if ib.Cfg.Calls != nil {

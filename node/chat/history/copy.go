@@ -39,6 +39,9 @@ func (r *Record) Copy(shiftMS int64) (*Record, error) {
 	}
 	c.Talk.EditRow = chat.MessageID{}
 	c.Talk.EditTracked = false
+	if r.Transit != nil {
+		c.Transit = new(*r.Transit)
+	}
 	if r.Out {
 		c.State = chat.StateCarried
 	}

@@ -36,6 +36,9 @@ type Nap struct {
 type Naps struct {
 	store chat.Store
 	Began func() int64 // when this run began, in ms of Clock.Elapsed; stored in Record.Run
+
+	// clockBases holds each user's clockLog.base, so that a login notices a step since the logout.
+	clockBases sync.Map
 }
 
 // NewNaps returns the naps kept in store.
@@ -168,6 +171,9 @@ func (n Nap) age(r *Record) {
 		return
 	}
 	r.Run = n.began
+	if r.Transit != nil {
+		r.Transit.Unaged = false
+	}
 	n.move(&r.At, time.Millisecond)
 	if r.Note > 0 && r.Ends-int64(ExpiredNote/time.Second) >= n.began/1000 {
 		r.Note += n.off // only the message's own expiry moves, not the placeholder's

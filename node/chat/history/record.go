@@ -53,7 +53,7 @@ type Record struct {
 	Arch     *ArchRecord         `cbor:"40,keyasint,omitempty"` // set if this device received it as an archive user
 	Barred   bool                `cbor:"34,keyasint,omitempty"` // policy forbade its sender to send it when it arrived
 	Call     []byte              `cbor:"36,keyasint,omitempty"` // content.CallRecord
-	Ahead    int64               `cbor:"41,keyasint,omitempty"` // ms by which SentMS was ahead of the sender's clock
+	Ahead    int64               `cbor:"41,keyasint,omitempty"` // ms by which SentMS is after the writing, by the sender's clock
 	Note     int64               `cbor:"42,keyasint,omitempty"` // seconds by which the placeholder outlasts the message's own expiry
 	Unsure   bool                `cbor:"44,keyasint,omitempty"` // outgoing: the clock was not trusted at sending
 	At       int64               `cbor:"43,keyasint,omitempty"` // ms of Clock.Elapsed when the row was made
@@ -89,6 +89,8 @@ type Record struct {
 	Arrival uint64 `cbor:"105,keyasint,omitempty"` // rising number in order of arrival; see NoteArrival
 
 	Form envelope.Form `cbor:"120,keyasint,omitempty"` // the layout and encryption of the bundle in Sealed
+
+	Transit *Transit `cbor:"170,keyasint,omitempty"` // nil if it was written here, or received by an earlier release
 
 	Reminder Reminder `cbor:"141,keyasint,omitzero"`
 

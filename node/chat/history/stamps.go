@@ -3,14 +3,12 @@ package history
 import (
 	"time"
 
-	"outrider/mesh/bundle"
-	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 )
 
 // A wrong clock leaves wrong times in stored messages (rows): in GotMS, and in SentMS, which
 // never decreases because it orders a device's messages. Displayed times are corrected in two
-// ways. First, if the clock is set while the user is logged in, earlier timestamps are shifted
+// ways. First, if the clock is set, the timestamps of the same program run are shifted
 // by the same amount. Second, a timestamp is capped at the current time minus the event's age,
 // as Clock.Elapsed measures it.
 
@@ -19,15 +17,13 @@ import (
 const stampSlack = 2 * time.Second
 
 // maxClockSteps is how many clock adjustments are remembered.
-const maxClockSteps = 32
+const maxClockSteps = 64
 
-// A clockLog detects adjustments of the node's clock by comparing it with the monotonic clock.
+// A clockLog detects adjustments of the node's clock by comparing it with Clock.Elapsed.
 type clockLog struct {
-	opened   time.Time     // start of the session, with its monotonic reading
-	wall     time.Time     // the node's clock then
-	off      time.Duration // total adjustment since then
-	looked   int64         // ms of Clock.Elapsed at the last comparison
-	Settings []clockStep   `cbor:"1,keyasint"` // the recorded adjustments, oldest first
+	base     time.Time   // the clock minus Clock.Elapsed, as of the last adjustment
+	looked   int64       // ms of Clock.Elapsed at the last comparison
+	Settings []clockStep `cbor:"1,keyasint"` // the recorded adjustments, oldest first
 }
 
 // A clockStep is one adjustment of the clock.
@@ -40,25 +36,36 @@ type clockStep struct {
 // Open loads the recorded clock adjustments and the last timestamp sent.
 func (st *Stamps) Open() {
 	st.recs.Read(recClock, &st.clockLog)
-	st.clockLog.opened, st.clockLog.wall = time.Now(), st.Cfg.Clock.Now()
+	base, _ := st.naps.clockBases.LoadOrStore(st.User, st.clockBase())
+	st.clockLog.base = base.(time.Time)
 	for _, v := range st.recs.Records(recSent) {
 		st.lastSent = int64(uintOf(v))
 	}
 }
 
+// clockBase changes only when the clock is set.
+func (st *Stamps) clockBase() time.Time {
+	elapsed := st.Cfg.Clock.Elapsed() // first, because it may wait for the node's start
+	return st.Cfg.Clock.Now().Round(0).Add(-elapsed)
+}
+
 // Look records an adjustment of the clock, if one has happened. Call it before assigning a timestamp.
 func (st *Stamps) Look() {
 	c := &st.clockLog
-	off := st.Cfg.Clock.Now().Sub(c.wall) - time.Since(c.opened)
+	base := st.clockBase()
+	step := base.Sub(c.base)
 	previous := c.looked
 	c.looked = st.Cfg.Clock.Elapsed().Milliseconds()
-	if (off - c.off).Abs() <= stampSlack {
+	if step.Abs() <= stampSlack {
 		return
 	}
 	at := max(previous, c.looked-1) // a timestamp taken from now on needs no correction
-	c.Settings = append(c.Settings, clockStep{At: at, By: (off - c.off).Milliseconds()})
-	c.Settings = c.Settings[max(0, len(c.Settings)-maxClockSteps):]
-	c.off = off
+	// The first entry exempts earlier runs: a clock that stood still while the node was off was
+	// right until then.
+	c.Settings = append(c.Settings, clockStep{At: st.naps.Began() - 1, By: -step.Milliseconds()}, clockStep{At: at, By: step.Milliseconds()})
+	c.Settings = c.Settings[max(0, len(c.Settings)-2*maxClockSteps):]
+	c.base = base
+	st.naps.clockBases.Store(st.User, base)
 	b, err := identity.Marshal(*c)
 	if err == nil {
 		err = st.recs.PutRecord(recClock, b)
@@ -94,7 +101,7 @@ func capStamp(stamp, latest time.Time) time.Time {
 	return stamp
 }
 
-// Wrote returns when a message was written, corrected for wrong clocks.
+// Wrote returns when a message was written, by this node's clock.
 func (st *Stamps) Wrote(r *Record) time.Time {
 	stamp, ttl := time.UnixMilli(r.SentMS-r.Ahead), int64(st.Cfg.MaxTTL/time.Second)
 	switch {
@@ -102,6 +109,11 @@ func (st *Stamps) Wrote(r *Record) time.Time {
 		return stamp // the archive records the author's time unchanged, next to its own
 	case r.Out && !r.Synced:
 		stamp = st.clockLog.adjusted(r.SentMS-r.Ahead, r.At)
+	case r.Transit != nil:
+		stamp = st.Got(r).Add(-time.Duration(r.Transit.AgeMS) * time.Millisecond)
+	}
+	if EndsWithAnother(RemarkKinds[r.Type]) {
+		return stamp
 	}
 	if r.TTL > 0 && r.TTL < ttl {
 		ttl = r.TTL
@@ -154,30 +166,6 @@ type Stamps struct {
 
 	clockLog clockLog
 	lastSent int64 // hybrid logical clock: the last timestamp assigned, in Unix ms
-}
-
-// Remaining returns the remaining lifetime of a received message. The lifetime counts from
-// sending: by both ends' clocks if they are trusted, otherwise by the bundle's age. A relay
-// could overstate that age, so it may shorten the lifetime but never end it. A sender's fast
-// clock gains nothing, because the result never exceeds the TTL.
-func (st *Stamps) Remaining(in envelope.Inner, hop bundle.Hop) time.Duration {
-	ttl := in.TTL
-	if ttl <= 0 || ttl > st.Cfg.MaxTTL {
-		ttl = st.Cfg.MaxTTL
-	}
-	passed := st.Passed(in)
-	if age := hop.AgeDuration(); passed == 0 && age < ttl {
-		passed = age
-	}
-	return ttl - passed
-}
-
-// Passed returns how long ago a message was sent, or 0 if either end's clock is not trusted.
-func (st *Stamps) Passed(in envelope.Inner) time.Duration {
-	if !st.Cfg.Clock.Trusted() || in.Unsure {
-		return 0
-	}
-	return max(0, st.Cfg.Clock.Now().Sub(time.UnixMilli(int64(min(in.Written(), 1<<62)))))
 }
 
 // Age returns the seconds since t, or 0 if t is in the future.

@@ -57,6 +57,9 @@ type Said struct {
 	AtMS int64           `cbor:"3,keyasint"`
 	Text string          `cbor:"4,keyasint,omitempty"`
 	Late bool            `cbor:"5,keyasint,omitempty"` // it arrived after its author lost the right to post
+
+	// AfterMS is how long after its message it was written, by this node's clock; 0 if unknown.
+	AfterMS int64 `cbor:"6,keyasint,omitempty"`
 }
 
 // After reports whether s supersedes the same user's remark o. The order is the same on every device.

@@ -35,6 +35,7 @@ func (r *Record) Updates(old *Record) bool {
 // ContinueShare gives a new live position the place in the conversation of the one that it
 // replaces, if both belong to one share. Call it before History.Put.
 func (r *Record) ContinueShare(old *Record) {
+	r.roundSkew(old.arrivalSkewMS()) // so that the fixes keep their order
 	if r.Updates(old) && !old.Unlisted {
 		r.Order = old.Order
 		r.ShareMS = max(1, old.ShareMS+r.SentMS-old.SentMS)

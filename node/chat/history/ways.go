@@ -82,7 +82,7 @@ func (h *History) KeepWay(t *Tx, r *Record) {
 		return
 	}
 	points, p := s.Points.Steps(), stepAt(l)
-	p.Before, p.Sooner = min(int64(l.Time), h.NowMS())/1000, r.Ends-r.TTL
+	p.Before, p.Sooner = min(int64(l.Time)+r.arrivalSkewMS(), h.NowMS())/1000, r.Ends-r.TTL
 	if n := len(points); n == chat.MaxTrackPoints || n > 0 && max(p.Before-points[n-1].Before, points[n-1].Before-p.Before) < minPointSeconds {
 		return
 	}

@@ -121,6 +121,8 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 		Version: r.Version(), Since: sh.since(r), Author: sh.people.Person(sh.author(r)), Precedence: r.Prec,
 		Changed: sh.stamps.Wrote(r), Came: sh.stamps.Wrote(r), Expires: sh.Cfg.Clock.Now().Add(r.Left(sh.Elapsed())),
 	}
+	v.Skew = sh.stamps.Skew(r)
+	v.MayBeOld, v.Dated = sh.stamps.MayBeOld(r)
 	if !v.Deleted {
 		v.Body = r.Item.Body
 		v.HasFile = r.File != nil && r.File.Done

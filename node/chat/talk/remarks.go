@@ -15,7 +15,8 @@ import (
 // messages. A remark that arrives before its message waits in a row of its own.
 type Remarks struct {
 	base
-	marks *Marks
+	marks  *Marks
+	stamps *history.Stamps
 }
 
 // Take applies a received remark, or stores it until its message arrives. Call it after the
@@ -94,6 +95,7 @@ func (rm *Remarks) apply(t *history.Tx, target, r *history.Record) bool {
 // whether the target changed.
 func (rm *Remarks) Fold(target, r *history.Record) bool {
 	s := history.Said{By: rm.Author(r), Turn: r.Talk.Turn, AtMS: r.SentMS - r.Ahead, Text: r.Text, Late: r.Late}
+	s.AfterMS = rm.stamps.Wrote(r).Sub(rm.stamps.Wrote(target)).Milliseconds()
 	switch {
 	case r.Gone || target.Arch != nil || target.State == chat.StateRecalled:
 		return false

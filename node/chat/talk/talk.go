@@ -42,7 +42,7 @@ type base struct {
 func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, rows *Rows) (*Remarks, *Marks) {
 	b := base{Owner: own, hist: below.Hist, recs: below.Recs, people: below.People, board: below.Board, arch: below.Arch, epochs: below.Epochs, rooms: rs, rows: rows}
 	marks := &Marks{base: b, memberships: map[identity.Conversation]membership{}}
-	return &Remarks{base: b, marks: marks}, marks
+	return &Remarks{base: b, marks: marks, stamps: below.Stamps}, marks
 }
 
 // Old reports whether user u can be written to, but has a device that does not support the

@@ -90,11 +90,8 @@ func TestLateMessageIsNotShownAndNotAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.rest(2 * time.Hour)
-		p.a.mu.Lock() // a hostile relay made the bundle young again
-		for _, h := range p.a.held {
-			h.at, h.age = time.Now(), 0
-		}
-		p.a.mu.Unlock()
+		p.b.set(30 * 24 * time.Hour) // by now a tombstone would be forgotten
+		p.a.misstateAges(0)          // a hostile relay made the bundle young again
 		p.settle()
 		p.db.wantTexts(p.alice)
 		p.da.wantState(m.ID, chat.StateExpired)
@@ -117,11 +114,6 @@ func TestLifetimeOutsideIsExact(t *testing.T) {
 		}
 		if h, err := bundle.ParseHeader(r.Sealed.Header); err != nil || h.Lifetime != 2*time.Hour {
 			t.Errorf("lifetime %v, %v", h.Lifetime, err)
-		}
-		p.b.change(func() { p.b.untrusted = true })
-		late := bundle.Hop{}.Older(5 * time.Hour) // as it would come with a lifetime of 6 h
-		if left := p.db.session().parts.Stamps.Remaining(envelope.Inner{TTL: 2 * time.Hour}, late); left <= 0 {
-			t.Error("a reader without a clock ends messages by their age: lifetimes could be rounded up now")
 		}
 	})
 }

@@ -81,7 +81,9 @@ func (rs *Reports) Send(ctx context.Context, from envelope.Reporter, in identity
 	rs.lastSent = max(rs.lastSent+1, uint64(max(0, now.UnixMilli())))
 	r := envelope.Report{Kind: in.Kind, To: in.ID, Sent: rs.lastSent, Unsure: !rs.cfg.Clock.Trusted(), Alarm: alarm}
 	if l != nil {
-		r.Location, err = chat.EncodeLocation(*l, now)
+		// Readers date the fix relative to Sent, which stays ahead of a clock that was set back.
+		ahead := time.UnixMilli(int64(r.Sent)).Sub(now).Truncate(time.Second)
+		r.Location, err = chat.EncodeLocation(chat.ShiftLocation(*l, ahead), now.Add(ahead))
 	}
 	if alarm != 0 { // even with an invalid position
 		return rs.sendAlarm(ctx, from, device, readers, r)

@@ -38,7 +38,7 @@ func (vw *views) view(r *history.Record) chat.Message {
 		m.Mentions = append(m.Mentions, vw.people.Person(u))
 	}
 	if e := r.Talk.Edit; e != nil {
-		m.Edited = vw.clampRemarkTime(m, e.AtMS)
+		m.Edited = vw.remarkTime(m, *e)
 		m.EditPending = m.EditPending || vw.editPending(r)
 	}
 	if r.Talk.Reply != nil {
@@ -54,9 +54,13 @@ func (vw *views) readable(r *history.Record) bool {
 	return !r.Gone && vw.lifetimes.Ending(r) == delivery.EndsLater && !vw.board.Doubts(r)
 }
 
-// clampRemarkTime limits another device's timestamp of an edit or acknowledgement to between
+// remarkTime returns when an edit or acknowledgement was written, limited to between
 // m's send time and now.
-func (vw *views) clampRemarkTime(m chat.Message, ms int64) time.Time {
+func (vw *views) remarkTime(m chat.Message, s history.Said) time.Time {
+	ms := s.AtMS
+	if s.AfterMS != 0 {
+		ms = m.Sent.UnixMilli() + s.AfterMS
+	}
 	return time.UnixMilli(max(min(ms, vw.NowMS()), m.Sent.UnixMilli()))
 }
 
@@ -125,7 +129,7 @@ func (vw *views) answers(r *history.Record, m chat.Message) (out []chat.Answer) 
 	for _, u := range asked {
 		a := chat.Answer{Person: vw.people.Person(u)}
 		if i, found := history.SaidBy(acks, u); found && (r.Out || vw.remarks.FailedAck(r) == nil) {
-			a.At = vw.clampRemarkTime(m, acks[i].AtMS)
+			a.At = vw.remarkTime(m, acks[i])
 		} else if r.Out {
 			a.Old = vw.remarks.Old(u, content.TypeAck)
 		}

@@ -82,7 +82,7 @@ func (sn *sender) Send(ctx context.Context, d chat.Draft) (chat.Message, error) 
 	if d.Burn < 0 || d.Burn > delivery.EnvelopeMax {
 		return chat.Message{}, fmt.Errorf("chat: burn time is out of range: %w", chat.ErrInvalid)
 	}
-	to := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL}
+	to := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL, Age: d.Age}
 	what := [][]byte{[]byte(cmp.Or(d.Request, d.Text)), history.Uint64Bytes(uint64(d.Burn))}
 	if d.Ask || !d.ReplyTo.IsZero() { // without these the act is the same as before there were any
 		what = append(what, d.ReplyTo[:], history.Uint32Bytes(markValue(d.Ask)))
@@ -131,7 +131,7 @@ func (sn *sender) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	if err := checkFileDraft(d); err != nil {
 		return chat.Message{}, err
 	}
-	a := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL}
+	a := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL, Age: d.Age}
 	if known, err := sn.mayPost(a, d.Once); err != nil {
 		return chat.Message{}, err
 	} else if d.ContentID != "" {

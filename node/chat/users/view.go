@@ -54,6 +54,7 @@ func (vw *views) baseView(r *history.Record) chat.Message {
 		m.Location = nil
 		m.Call = nil
 	}
+	vw.localTimes(r, &m)
 	if vw.board.Doubts(r) {
 		m.Text = ""
 	}
@@ -64,6 +65,20 @@ func (vw *views) baseView(r *history.Record) chat.Message {
 	m.Reason = vw.reason(r, m)
 	m.Dismissed = r.Aside == m.State
 	return m
+}
+
+// localTimes converts the times in m's content to this node's clock, and notes a doubt about its age.
+func (vw *views) localTimes(r *history.Record, m *chat.Message) {
+	if m.Location != nil {
+		*m.Location = chat.ShiftLocation(*m.Location, vw.stamps.Skew(r))
+	}
+	if m.Call != nil {
+		m.Call.Began = m.Call.Began.Add(vw.stamps.Skew(r))
+	}
+	m.MayBeOld, m.Dated = vw.stamps.MayBeOld(r)
+	if m.Text != "" && !m.Dated.IsZero() && r.TTL > 0 {
+		m.Overdue = m.Received.Sub(m.Dated) >= time.Duration(r.TTL)*time.Second
+	}
 }
 
 // reason explains why a message is delayed or has failed, or what else the user should know about it.

@@ -199,6 +199,12 @@ type Message struct {
 	AwaitsFetch bool
 	// Form is the one in which it was encrypted last.
 	Form envelope.Form
+	// MayBeOld: a received message may have been written before Sent. Dated is its sender's
+	// date, if that is the reason.
+	MayBeOld bool
+	Dated    time.Time
+	// Overdue: by Dated, a text's lifetime was over when it arrived.
+	Overdue bool
 	Said
 }
 
@@ -227,6 +233,7 @@ type Draft struct {
 	ClientID   string        // at most 32 opaque bytes: the id that a TAK client gave the text
 	Relayed    bool          // an outsider wrote it: it mentions nobody, and is not Public
 	Request    string        // if the node generated Text: its input, which a repetition of Once must match instead
+	Age        time.Duration // how long ago it was written
 }
 
 // A FileDraft is a file to be sent; its bytes come from a reader.
@@ -239,6 +246,7 @@ type FileDraft struct {
 	TTL        time.Duration
 	Burn       time.Duration // as in Draft
 	Once       string        // as in Draft
+	Age        time.Duration // as in Draft
 	Whole      bool          // never only its changes
 	Screenshot bool
 	Rule       steer.Rule
@@ -369,3 +377,13 @@ const MaxOnce = 128
 
 // ErrRepeat means that an act's name stands for another message already.
 var ErrRepeat = errors.New("chat: that name was given to another message")
+
+// DelayedAt reports whether a received message that reaches its reader at the given time must be
+// shown with its age: after a minute if it is urgent or asks for an acknowledgement, else after five.
+func (m Message) DelayedAt(at time.Time) bool {
+	limit := 5 * time.Minute
+	if m.Ask || m.Precedence >= bundle.Immediate {
+		limit = time.Minute
+	}
+	return !m.Out && at.Sub(m.Sent) > limit
+}

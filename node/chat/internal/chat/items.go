@@ -75,6 +75,10 @@ type Item struct {
 	// FetchID is the ID with which a client confirms that it has fetched a received personal
 	// item. FetchID is zero after a client has done so.
 	FetchID MessageID
+
+	Skew     time.Duration // converts a time in Body from the clock of the author's node to this node's
+	MayBeOld bool          // as in Message
+	Dated    time.Time     // as in Message
 }
 
 // An ItemChange reports that an item was created, replaced or deleted, or has expired. With

@@ -56,3 +56,17 @@ func LocationView(body []byte) *Location {
 	}
 	return l
 }
+
+// ShiftLocation returns l with its times moved by d, which converts them to another clock.
+func ShiftLocation(l Location, d time.Duration) Location {
+	if l.Fix == nil {
+		return l
+	}
+	l.Fix = new(*l.Fix)
+	for _, t := range []*time.Time{&l.Fix.At, &l.Fix.Until} {
+		if !t.IsZero() {
+			*t = t.Add(d)
+		}
+	}
+	return l
+}
