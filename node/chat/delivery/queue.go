@@ -65,10 +65,11 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		Hops: history.HopsOf(b, m.Inner), Clone: m.Clone, State: chat.StateDelivered, Read: true,
 		Sealed: &history.SealedRecord{ID: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index},
 	}
+	_, left := qu.stamps.Lifespan(m.Inner, b)
 	r.Arch = &history.ArchRecord{
 		Ref: chat.Ref{Epoch: m.Epoch, Device: m.Device, Index: m.Index}, Conv: m.Conversation, From: m.User,
 		AgeMS: b.Hop.AgeDuration().Milliseconds(), Clock: qu.Cfg.Clock.Source(),
-		Due: qu.Elapsed() + int64(max(qu.stamps.Remaining(m.Inner, b.Hop), 0)/time.Second),
+		Due: qu.Elapsed() + int64(max(left, 0)/time.Second),
 	}
 	st, _ := qu.epochs.Standing.Of(m.Device)
 	r.OldKey, r.Arch.LateKey = st != standing.None, st > standing.InTime
