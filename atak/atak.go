@@ -186,6 +186,7 @@ type Message struct {
 	Delivered bool
 	Read      bool
 	Caveat    string // a warning to show to the reader with the text
+	AgeNote   string // for a late text: how old it is or may be, such as "written 7 min ago"
 	Failed    string // why the message will not arrive; empty while it still may
 	// Withheld is the reason why the user may not see this file or position. It is empty if the
 	// user may.

@@ -39,6 +39,7 @@ type client struct {
 
 	refrain  stream.Refrain // gives a repeated notice the same message id, so that the device shows it once
 	greeting greeting
+	clock    clientClock
 	presumed string          // uid of the device that last used the certificate
 	cursor   *cursor.Tracker // records which messages the device has received
 	mail     *delivery
@@ -174,7 +175,11 @@ func (c *client) read(ctx context.Context, h clientHandler) {
 				c.repeat(text)
 			}
 		default:
-			h.handle(ctx, c, e)
+			local, corrected := c.inNodeTime(e)
+			h.handle(ctx, c, local)
+			if corrected {
+				h.refresh(ctx, c)
+			}
 		}
 	}
 }
@@ -277,7 +282,7 @@ func (c *client) sendThen(e cot.Event, written func()) {
 // put queues a packet, which may be shared with other clients. If the queue overflows, the client
 // is disconnected, and gets what it missed when it reconnects.
 func (c *client) put(p *stream.Packet) {
-	if !c.queue.Put(p) {
+	if !c.queue.Put(c.inClientTime(p)) {
 		return
 	}
 	c.mu.Lock()
@@ -294,7 +299,7 @@ func (c *client) pace(ctx context.Context) { c.queue.Pace(ctx) }
 
 // repeat reports the refusal of an event that the device sends automatically and repeatedly.
 func (c *client) repeat(text string) {
-	c.queue.Answer(stream.Pack(c.notice(c.refrain.ID(text), text)))
+	c.queue.Answer(c.inClientTime(stream.Pack(c.notice(c.refrain.ID(text), text))))
 }
 
 // refuse counts an event as lost and tells the user why.

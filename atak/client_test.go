@@ -27,7 +27,7 @@ var listen, parseMessage = stream.Listen, stream.Parse
 // the client's lock meanwhile.
 func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	near, far := net.Pipe()
-	srv := &Server{environment: environment{log: slog.New(slog.DiscardHandler)}}
+	srv := &Server{environment: environment{cfg: Config{Now: time.Now}, log: slog.New(slog.DiscardHandler)}}
 	c := newClient(&userSession{env: &srv.environment, clients: new(clientSet)}, near)
 	srv.statusMu.Lock()
 	filled := make(chan struct{})

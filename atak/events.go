@@ -169,6 +169,16 @@ func (m Message) editedLately(now time.Time) bool {
 	return m.Text != "" && now.Sub(m.Edited) < EditTime
 }
 
+// warnings returns what a reader must see in front of a text.
+func (m Message) warnings() (prefix string) {
+	for _, w := range []string{m.AgeNote, m.Caveat} {
+		if w != "" {
+			prefix += "[" + w + "] "
+		}
+	}
+	return prefix
+}
+
 // chat returns the GeoChat event that shows a text in one of a device's chats.
 func (env *environment) chat(m Message, v deviceChat) cot.Event {
 	who := nodeUID
@@ -197,10 +207,7 @@ func (env *environment) chat(m Message, v deviceChat) cot.Event {
 		e.Time, e.Start = at, at // keep the original time; the stale time stays a day from now, because a client drops a stale message
 	}
 	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+who, "to", v.id, "time", e.Time.Format(time.RFC3339Nano))
-	remarks.Text = m.Text
-	if m.Caveat != "" {
-		remarks.Text = "[" + m.Caveat + "] " + m.Text
-	}
+	remarks.Text = m.warnings() + m.Text
 	e.Detail = append(e.Detail, remarks)
 	return e
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
@@ -83,7 +84,7 @@ func (g *gates) toGateway(user PersonID, m Message) {
 	case m.Kind != Place || m.Out || m.Caveat != "":
 	case m.Group.In == "", m.Position.Team+m.Position.UID != "", room != nil && room.in == m.Group.In && g.Clear(room.in):
 		if e, ok := g.env.eventOf(m); ok {
-			gu.gateway.Load().Moved(e)
+			gu.gateway.Load().Moved(e.Shifted(-h.ClockAhead()))
 		}
 	}
 }
@@ -166,7 +167,14 @@ func (h *gatewayHost) Allows(uid string) (member, positions bool) {
 	return member, member && h.Tracks(id)
 }
 
-func (m Message) forGateway() hq.Message {
+func (h *gatewayHost) ClockAhead() time.Duration { return h.files.cfg.aheadOfSystem() }
+
+// forGateway converts a message, and its times to the system clock.
+func (m Message) forGateway(clockAhead time.Duration) hq.Message {
+	m.Sent = m.Sent.Add(-clockAhead)
+	if !m.Expires.IsZero() {
+		m.Expires = m.Expires.Add(-clockAhead)
+	}
 	out := hq.Message{
 		ID: string(m.ID), Version: string(m.versionID()), Peer: m.Peer.uid(), Out: m.Out, Urgency: m.Urgency,
 		Sent: m.Sent, Expires: m.Expires, Delivered: m.Delivered, Read: m.Read, Failed: m.Failed,
@@ -181,9 +189,7 @@ func (m Message) forGateway() hq.Message {
 	case m.Kind == Text && !m.Recalled:
 		out.Text = m.Text
 	}
-	if m.Caveat != "" {
-		out.Note = "[" + m.Caveat + "] "
-	}
+	out.Note = m.warnings()
 	if !m.Edited.IsZero() {
 		out.Note += "[edited] "
 	}
@@ -193,7 +199,7 @@ func (m Message) forGateway() hq.Message {
 func (h *gatewayHost) History(ctx context.Context, visit func(hq.Message)) error {
 	return h.user.History(ctx, func(m Message) {
 		if m.Group.In == "" {
-			visit(m.forGateway())
+			visit(m.forGateway(h.ClockAhead()))
 		}
 	})
 }
@@ -203,7 +209,7 @@ func (h *gatewayHost) Message(ctx context.Context, id string) (hq.Message, error
 	if errors.Is(err, ErrNotFound) {
 		return hq.Message{ID: id}, hq.ErrGone
 	}
-	return m.forGateway(), err
+	return m.forGateway(h.ClockAhead()), err
 }
 
 // asRefusal marks the errors that a retry would repeat.

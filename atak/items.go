@@ -52,4 +52,7 @@ type Item struct {
 	AtNode  []PersonID // for an alert: those in Reached whose phone has not confirmed it
 
 	FetchID string // set for a received alert that no client has confirmed yet
+
+	Skew    time.Duration // converts a time in Body from the clock of the author's node to this node's
+	AgeNote string        // a warning that it may be old, or empty
 }

@@ -69,6 +69,15 @@ func (g greeting) await() {
 	<-g.done
 }
 
+func (g greeting) isDone() bool {
+	select {
+	case <-g.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // serve greets the client and then delivers its messages until ctx ends.
 func (c *client) serve(ctx context.Context, h clientHandler) {
 	select {

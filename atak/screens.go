@@ -126,6 +126,7 @@ func (it Item) onMap() board.Item {
 	out := board.Item{
 		In: it.In, Everybody: it.Everybody, Key: it.Key, Body: it.Body, Deleted: it.Deleted, Personal: it.Personal, Mine: it.Mine, Version: it.Version,
 		Author: it.Author.onMap(), Changed: it.Changed, Expires: it.Expires, Readers: it.Readers, Failed: it.Failed, FetchID: it.FetchID,
+		Skew: it.Skew, AgeNote: it.AgeNote,
 	}
 	for _, p := range it.Reached {
 		if slices.Contains(it.AtNode, p.ID) {

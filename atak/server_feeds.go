@@ -254,11 +254,8 @@ func (s *Server) messageToFeeds(user PersonID, m Message) {
 		e, ok := s.eventOf(m)
 		fresh := m.Unread || m.Out && !m.Delivered
 		if m.Kind == Text && m.Text != "" && m.Withheld == "" && fresh && gu.heard.add(m.ID, true) {
-			text := m.Text
-			if m.Caveat != "" {
-				text = "[" + m.Caveat + "] " + text
-			}
-			e, ok = stream.Say(m.Peer.uid(), m.Peer.Name, feed.ChatID(m.Peer.uid(), m.Sent, text), text), true
+			text := m.warnings() + m.Text
+			e, ok = stream.Say(m.Peer.uid(), m.Peer.Name, feed.ChatID(m.Peer.uid(), m.Sent, text), text).Shifted(s.cfg.aheadOfSystem()), true
 		}
 		if ok {
 			gu.hear(feed.Word{Event: e, Group: string(m.Group.In), From: m.Peer.uid(), Clear: gu.Clear(m.Group.In)})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -55,6 +56,13 @@ func (v Voice) raised(it Item, e cot.Event) cot.Event {
 	}
 	if words := e.Find("emergency"); words != nil {
 		words.Text = cmp.Or(words.Text, it.Author.Name)
+	}
+	if it.AgeNote != "" {
+		if e.Find("remarks") == nil {
+			e.Detail = append(e.Detail, cot.E("remarks"))
+		}
+		remarks := e.Find("remarks")
+		remarks.Text = strings.TrimSpace("[" + it.AgeNote + "] " + remarks.Text)
 	}
 	return e
 }
@@ -147,9 +155,28 @@ func (o *Objects) NextRepeat() time.Time {
 	return o.repeated.Add(repeatEvery)
 }
 
+// refreshExpiries reads the alerts again that are over at now. Their lifetime is elapsed time, so
+// their dates have moved if the clock was set.
+func (o *Objects) refreshExpiries(ctx context.Context, now time.Time) {
+	o.mu.Lock()
+	over := maps.Clone(o.alerts)
+	maps.DeleteFunc(over, func(_ string, a *alert) bool { return now.Before(a.Expires) })
+	o.mu.Unlock()
+	for uid, a := range over {
+		items, _ := o.Desk.Items(ctx, uid) // after an error, the known date applies
+		it, _ := pick(items)
+		o.mu.Lock()
+		if it.Personal && !it.Deleted && it.Version == a.Version {
+			a.Item = it
+		}
+		o.mu.Unlock()
+	}
+}
+
 // repeatAlerts resends the active alerts to the clients, and cancels those that have expired.
-func (o *Objects) repeatAlerts() {
+func (o *Objects) repeatAlerts(ctx context.Context) {
 	now := o.Now()
+	o.refreshExpiries(ctx, now)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if time.Since(o.repeated) < repeatEvery {

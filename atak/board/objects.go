@@ -35,6 +35,9 @@ type Item struct {
 	AtNode  []string // for an alert: recipients whose node has it, but whose phone has not confirmed it; they are not in Reached
 
 	FetchID string // the ID by which a client confirms a received alert; empty once any client has confirmed it
+
+	Skew    time.Duration // converts a time in Body from the clock of the author's node to this node's
+	AgeNote string        // a warning that it may be old, or empty
 }
 
 // A Draft is a new version of an object. A Draft without a Body deletes the object.
@@ -103,7 +106,7 @@ func pick(items []Item) (best Item, event *cot.Event) {
 		later := object.Compare(it.Personal, it.Version, best.Personal, best.Version) >= 0
 		switch {
 		case valid && (event == nil || later):
-			best, event = it, &e
+			best, event = it, new(e.Redated(it.Skew, it.Changed))
 		case it.Deleted && event == nil && later:
 			best = it
 		}
@@ -359,12 +362,12 @@ func (o *Objects) Busy() bool {
 
 // Tick repeats alerts and sends delayed events that are due. Call it at NextRepeat, and periodically while Busy.
 func (o *Objects) Tick(ctx context.Context) {
-	o.repeatAlerts()
+	o.repeatAlerts(ctx)
 	o.mu.Lock()
 	waiting := maps.Clone(o.waiting)
 	o.mu.Unlock()
 	for at, w := range waiting {
-		if o.Now().Before(w.due) {
+		if left := w.due.Sub(o.Now()); left > 0 && left <= o.Interval { // more is left only if the clock was set back
 			continue
 		}
 		if err := o.Put(ctx, w.from, at.to, w.Event, true); err != nil {

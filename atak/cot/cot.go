@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 )
@@ -218,3 +219,30 @@ var minTime, maxTime = time.UnixMilli(0), time.UnixMilli(253_402_300_799_999)
 
 func malformed(why string) error { return fmt.Errorf("cot: read: %s: %w", why, ErrMalformed) }
 func tooLarge(why string) error  { return fmt.Errorf("cot: read: %s: %w", why, ErrTooLarge) }
+
+// Shifted returns e with its times moved by d, which converts them to another clock.
+func (e Event) Shifted(d time.Duration) Event {
+	if d == 0 {
+		return e
+	}
+	e.Time = e.Time.Add(d)
+	e.Start = e.Start.Add(d)
+	e.Stale = e.Stale.Add(d)
+	if written, err := time.Parse(time.RFC3339, e.Find("remarks").Attr("time")); err == nil {
+		e.Detail = slices.Clone(e.Detail)
+		remarks := e.Find("remarks")
+		remarks.Attrs = slices.Clone(remarks.Attrs)
+		remarks.Set("time", written.Add(d).UTC().Format(timeLayout))
+	}
+	return e
+}
+
+// Redated converts e from its sender's clock to the local one, which is skew ahead. sent is when
+// e was sent, by the local clock. A sender may pass on events that a third clock has dated, so
+// e is shifted only if that brings its time closer to sent.
+func (e Event) Redated(skew time.Duration, sent time.Time) Event {
+	if e.Time.Add(skew).Sub(sent).Abs() < e.Time.Sub(sent).Abs() {
+		return e.Shifted(skew)
+	}
+	return e
+}

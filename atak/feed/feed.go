@@ -20,6 +20,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"regexp"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -55,8 +56,13 @@ type Asker func(device string, e *cot.Event) (has bool, chatID string)
 // ChatID returns an id for a text message that a user of the network sent. Every node computes
 // the same id.
 func ChatID(from string, sent time.Time, text string) string {
-	return strconv.FormatUint(uint64(digestOf(from, strconv.FormatInt(sent.Unix(), 10), text)), 16)
+	return strconv.FormatUint(uint64(digestOf(from, strconv.FormatInt(sent.Unix(), 10), withoutAgeNote(text))), 16)
 }
+
+// ageNote matches the warning in front of a late text, which differs between nodes.
+var ageNote = regexp.MustCompile(`^\[[^]]* ago\] `)
+
+func withoutAgeNote(text string) string { return ageNote.ReplaceAllString(text, "") }
 
 // A Group is one user's access to one group or room. Every call fails while the user cannot be
 // unlocked or may not write there.

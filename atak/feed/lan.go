@@ -413,7 +413,7 @@ func (l *lan) hasHeard(device string, e *cot.Event) (has bool, chatID string) {
 		return false, ""
 	}
 	l.outlet.mu.Lock()
-	id, quoted := l.quotes.get(digestOf(textOf(e)))
+	id, quoted := l.quotes.get(digestOf(withoutAgeNote(textOf(e))))
 	l.outlet.mu.Unlock()
 	if !quoted && l.Out {
 		id = ChatID(e.Find("link").Attr("uid"), e.Time, textOf(e))

@@ -62,6 +62,17 @@ func Switch(e cot.Event) *Packet {
 	return p
 }
 
+// Shifted returns the packet for a reader whose clock is d ahead.
+func (p *Packet) Shifted(d time.Duration) *Packet {
+	if d == 0 {
+		return p
+	}
+	shifted := Pack(p.Event.Shifted(d))
+	shifted.Written = p.Written
+	shifted.switches = p.switches
+	return shifted
+}
+
 // IsPosition reports whether an event is a live position, which a newer one will replace. A marker
 // is sent only once, and is recognised by <archive/> or a link to its creator.
 func IsPosition(e *cot.Event) bool {

@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/say"
 	"outrider/node/internal/messaging/fieldreport"
 )
 
@@ -17,6 +18,8 @@ func itemOf(i chat.Item) atak.Item {
 		In: atak.ConversationID(i.In.String()), Everybody: i.Everybody, Space: i.Space, Key: i.Key, Body: i.Body, Deleted: i.Deleted, Personal: i.Personal,
 		Mine: i.Author.Self, Version: i.Version, Author: personOf(i.Author), Changed: i.Changed, Came: i.Came, Expires: i.Expires, Readers: i.Readers, Failed: i.Failed,
 	}
+	out.Skew = i.Skew
+	out.AgeNote = say.Age{Sent: i.Changed, Dated: i.Dated, MayBeOld: i.MayBeOld}.Note(i.Came)
 	if i.StandIn {
 		out.Everybody = true // so that the bridge recognises a client's repetition of its broadcast alert
 	}

@@ -1,6 +1,7 @@
 package tak
 
 import (
+	"cmp"
 	"math"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/say"
 )
 
 // messageOf converts a chat message to the bridge's type.
@@ -62,6 +64,21 @@ func messageOf(m chat.Message) atak.Message {
 		if out.Caveat != "" { // a marker has no other text to carry the warning
 			out.Position.Note = "[" + out.Caveat + "] " + out.Position.Note
 		}
+	}
+	return out
+}
+
+// agedMessageOf is messageOf, with a warning if the message is late at now or may be old.
+func agedMessageOf(m chat.Message, now time.Time) atak.Message {
+	out := messageOf(m)
+	age := say.Age{Sent: m.Sent, Dated: m.Dated, MayBeOld: m.MayBeOld, Overdue: m.Overdue}
+	switch {
+	case out.Kind == atak.Text && !out.Recalled:
+		m.Sent = cmp.Or(m.Edited, m.Sent)
+		age.Sent, age.Delayed = m.Sent, m.DelayedAt(now)
+		out.AgeNote = age.Note(now)
+	case m.Location != nil && m.MayBeOld: // clients show a position's known age themselves
+		out.Position.Note = strings.TrimSpace("[" + age.Note(m.Received) + "] " + out.Position.Note)
 	}
 	return out
 }

@@ -89,7 +89,7 @@ func (u *account) route(ctx context.Context, to atak.ConversationID, text *strin
 // the gateway has confirmed that the contact's device has it. former lists the reader's earlier
 // gateways, so that a change of policy does not turn such a message into a delivered one.
 func (b *Bridge) viewOf(reader identity.UserID, m chat.Message, former ...atak.PersonID) atak.Message {
-	plain := messageOf(m)
+	plain := agedMessageOf(m, b.node.Now())
 	remote, addressed := plain.AsRemote()
 	if !addressed {
 		return plain

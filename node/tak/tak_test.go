@@ -179,3 +179,18 @@ func TestMarkerOfAnEndedKeyCarriesItsWarning(t *testing.T) {
 		t.Errorf("the remarks are %q", got)
 	}
 }
+
+func TestALateTextSaysItsAge(t *testing.T) {
+	now := time.Now()
+	for want, m := range map[string]chat.Message{
+		"":                           {Sent: now.Add(-time.Minute)},
+		"written 7 min ago":          {Sent: now.Add(-7 * time.Minute)},
+		"may be old: dated 10 h ago": {Sent: now, MayBeOld: true, Dated: now.Add(-10 * time.Hour)},
+		"overdue: dated 10 h ago":    {Sent: now, MayBeOld: true, Dated: now.Add(-10 * time.Hour), Overdue: true},
+	} {
+		m.Type = chat.TypeText
+		if got := agedMessageOf(m, now).AgeNote; got != want {
+			t.Errorf("note = %q, want %q", got, want)
+		}
+	}
+}

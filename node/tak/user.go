@@ -210,7 +210,7 @@ func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 		return unread || c.Last != nil && c.Last.Sent.After(since)
 	}, func(m chat.Message) bool {
 		if m.Unread && m.Type != chat.TypeLocation || !m.Out && m.Edited.After(since) {
-			out = append(out, messageOf(m))
+			out = append(out, agedMessageOf(m, u.bridge.node.Now()))
 		}
 		return unread || m.Sent.After(since)
 	})
@@ -272,7 +272,7 @@ func (p *places) add(m chat.Message) bool {
 	if m.Out || m.Type != chat.TypeLocation {
 		return true
 	}
-	t := messageOf(m)
+	t := agedMessageOf(m, m.Received)
 	v := deviceInConversation{t.Peer.ID, t.Position.Device, m.In}
 	switch {
 	case t.Kind == atak.Mark:

@@ -43,6 +43,9 @@ type Host interface {
 	// Done is closed once the session has ended.
 	Done() <-chan struct{}
 	Store() Store
+	// ClockAhead returns how far the node's clock is ahead of the system's. Times in this package
+	// are by the system clock, and are converted as they leave it.
+	ClockAhead() time.Duration
 	Members(context.Context) ([]Member, error)
 	// Allows reports whether a user is a member at this moment, and may share positions.
 	Allows(uid string) (member, positions bool)

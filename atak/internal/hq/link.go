@@ -29,6 +29,7 @@ type link struct {
 	pongs atomic.Int64 // the first shows that the server has the member's announcement
 	clock atomic.Int64 // the server's time in the last pong, in Unix milliseconds
 	ended atomic.Bool
+	ahead func() time.Duration // Host.ClockAhead
 
 	caughtUp bool // the events from before this connection are handled; only the loop uses it
 }
@@ -90,7 +91,7 @@ func (l *link) write(ctx context.Context, conn net.Conn, e cot.Event, tag func(c
 	ping := time.NewTimer(0)
 	defer ping.Stop()
 	for conn.SetWriteDeadline(time.Now().Add(silentTime)) == nil {
-		e = tag(e)
+		e = tag(e.Shifted(l.ahead()))
 		if _, err := conn.Write(tak.AppendDocument(nil, e.XML())); err != nil {
 			return
 		}

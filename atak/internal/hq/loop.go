@@ -290,7 +290,7 @@ func (l *loop) represent(ctx context.Context) {
 
 func (l *loop) connect(ctx context.Context, m *member) {
 	linkCtx, stop := context.WithCancel(ctx)
-	conn := &link{party: m.party(), out: make(chan cot.Event, 2*sendBurst), close: stop, wake: l.wake}
+	conn := &link{party: m.party(), out: make(chan cot.Event, 2*sendBurst), close: stop, wake: l.wake, ahead: l.host.ClockAhead}
 	m.link, m.dialed = conn, time.Now()
 	hello := l.members.presence(m)
 	l.workers.Go(func() {

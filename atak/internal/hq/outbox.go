@@ -113,7 +113,7 @@ func (ob *outbox) fail(ctx context.Context, o *outgoing, reason stream.Reason, w
 	if o.File {
 		kind, what = stream.File, "Your file of "
 	}
-	text := what + o.Sent.UTC().Format("15:04:05") + " UTC to " + cmp.Or(o.to, "the TAK server") + " " + why + "."
+	text := what + o.Sent.Add(ob.host.ClockAhead()).UTC().Format("15:04:05") + " UTC to " + cmp.Or(o.to, "the TAK server") + " " + why + "."
 	_, err := ob.host.SendText(ctx, o.Peer, text, "hq-"+digest(o.key, text))
 	if _, refused := errors.AsType[Refusal](err); err == nil || refused {
 		ob.losses.Add(kind, reason, 1)

@@ -315,3 +315,5 @@ func onBothServers(t *testing.T, test func(*testing.T, *fakeNode, *device)) {
 		})
 	}
 }
+
+func (n *fakeNode) ClockAhead() time.Duration { return 0 }
