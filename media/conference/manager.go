@@ -117,7 +117,7 @@ func (d *Manager) open(now time.Time, u User, r Record) (*meeting, error) {
 	var boot [4]byte
 	rand.Read(boot[:])
 	m := &meeting{
-		Meeting: r.Meeting, manager: d, id: id, key: r.Meeting.derive("nodes"), began: r.Began, video: r.Video, verifier: u, boot: binary.BigEndian.Uint32(boot[:]),
+		Meeting: r.Meeting, manager: d, id: id, key: r.Meeting.derive("nodes"), began: r.Began, since: time.Now().Add(r.Began.Sub(d.cfg.Now())), video: r.Video, verifier: u, boot: binary.BigEndian.Uint32(boot[:]),
 		pages: map[identity.UserID]*claim{}, orders: map[identity.UserID]order{}, nodes: map[identity.NodeID]*remoteNode{}, everSeated: map[identity.UserID]bool{},
 		log: log{entries: map[logKey]entry{}}, closeAt: now.Add(linger),
 	}

@@ -19,7 +19,8 @@ type meeting struct {
 	manager *Manager
 	id      media.CallID
 	key     [32]byte  // encrypts the messages between nodes
-	began   time.Time // by the host's clock
+	began   time.Time // by the node's clock
+	since   time.Time // the same moment by the monotonic clock
 	video   bool
 
 	verifier   User                     // the local user whose view of devices and of the room validates seats

@@ -89,7 +89,7 @@ func (m *meeting) endInvitations(u User, match func(identity.Conversation) bool)
 // missed or cancelled.
 func (m *meeting) queueEndRecord(u User, in identity.Conversation, attended bool) {
 	r := Record{Record: media.Record{Call: m.id, Status: media.StatusMissed, Began: m.began}, Meeting: Meeting{Broadcast: m.Broadcast}, Video: m.video}
-	switch took := max(0, m.manager.cfg.Now().Sub(m.began)); {
+	switch took := max(0, time.Since(m.since)); {
 	case attended:
 		r.Status, r.Duration = media.StatusCompleted, took
 	case took < media.RingTime && len(m.everSeated) <= 1:

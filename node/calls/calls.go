@@ -208,7 +208,14 @@ func (c *Calls) saveRecord(ctx context.Context, e media.Effect) error {
 	return err
 }
 
+// view converts a call's times from the system clock to the node's.
 func (c *Calls) view(m media.Call) Call {
+	skew := time.Until(c.node.Now().Round(0)).Round(time.Second)
+	for _, t := range []*time.Time{&m.Began, &m.Accepted, &m.Over} {
+		if !t.IsZero() {
+			*t = t.Add(skew)
+		}
+	}
 	return Call{Call: m, With: chat.Person{ID: m.In.User(), Name: c.name(m.In.User())}}
 }
 
