@@ -102,6 +102,8 @@ type Config struct {
 	Shut     func(identity.UserID)
 	Timeouts listen.Timeouts
 	Now      func() time.Time // monotonic; default time.Now
+	// Date is the node's clock, by which all times in requests and responses are meant; default time.Now.
+	Date func() time.Time
 
 	// Each of these that is not nil adds a feature.
 

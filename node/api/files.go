@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -39,7 +40,7 @@ func (f fileRoutes) add(m *router) {
 			"is here. Files whose content was erased are left out.",
 	})
 	m.Handle("POST /v1/files", httpd.Active, f.send, httpd.Files, httpd.PerItem("max-file")).Describe(httpd.Doc{
-		Summary: "Send a file", Query: "to in name precedence ttl_s burn_s whole screenshot way hours upload size", Request: httpd.Binary,
+		Summary: "Send a file", Query: "to in name precedence ttl_s burn_s age_s whole screenshot way hours upload size", Request: httpd.Binary,
 		Response: httpd.Fields{"": wire.Message{}, "folder": folder.Report{}}, Status: 201, Idempotent: true,
 		Text: "The body is the file, of any length up to the limit. It is streamed: compressed if that helps, encrypted, and " +
 			"written in pieces of 16 KiB as it arrives. No plaintext reaches the disk. `Content-Type` becomes the file's " +
@@ -69,7 +70,7 @@ func (f fileRoutes) add(m *router) {
 // in the query. With upload, the file has come before.
 func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	defer r.Session.Hold()()
-	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "screenshot", "way", "hours", "upload", "size")
+	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "age_s", "whole", "screenshot", "way", "hours", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -86,6 +87,14 @@ func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		if burn, err = strconv.ParseInt(b, 10, 64); err != nil || burn < 0 || burn > httpd.MaxTTLSeconds {
 			return httpd.BadRequest("burn_s must be 0 to %d", int64(httpd.MaxTTLSeconds))
 		}
+	}
+	seconds, err := strconv.ParseInt(cmp.Or(q["age_s"], "0"), 10, 64)
+	if err != nil {
+		return httpd.BadRequest("age_s must be a number of seconds")
+	}
+	age, err := ageOf(seconds)
+	if err != nil {
+		return err
 	}
 	to, prec, ttl, err := httpd.Addressed(r, in)
 	if err != nil {
@@ -113,7 +122,7 @@ func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		file = whole
 	}
 	d := chat.FileDraft{
-		Once: once, To: to, Name: q["name"], MediaType: mediaType(r), Precedence: prec, TTL: ttl, Burn: time.Duration(burn) * time.Second,
+		Once: once, To: to, Name: q["name"], MediaType: mediaType(r), Precedence: prec, TTL: ttl, Age: age, Burn: time.Duration(burn) * time.Second,
 	}
 	if d.Whole = q["whole"] == "1"; !d.Whole && q["whole"] != "" {
 		return httpd.BadRequest("whole must be 1")

@@ -30,6 +30,9 @@ func secure(h http.Header) {
 func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer s.survive(w, r)
+		if s.cfg.Date != nil { // clients take the current time from it
+			w.Header().Set("Date", s.cfg.Date().UTC().Format(http.TimeFormat))
+		}
 		err := s.gate.Admit(r)
 		if err != nil && !listen.From(r).Operator {
 			r = whip.AllowCrossOrigin(w, r, s.mux.Match(r))

@@ -51,6 +51,8 @@ func (c messageRoutes) add(m *router) {
 			"defaults to `routine`. `ttl_s` is the lifetime from now, by default the network's ceiling. `burn_s` erases the " +
 			"message that long after it is read; the default 0 does not. `reply_to` is the id of a message of the same " +
 			"conversation. `ask_ack` asks each recipient to acknowledge the message.\n\n" +
+			"`age_s` says how many seconds ago the text was written, if it has waited in the client. It may differ when a " +
+			"request is repeated. The lifetime then counts from the writing, unless less than a minute of it would remain.\n\n" +
 			"The response has the message and `Location`. The message is then durable: it survives a power cut and is sent " +
 			"automatically. Without the recipient's keys its state is `waiting-for-keys`, which is not an error.",
 	})
@@ -185,11 +187,23 @@ func (messageRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	d := chat.Draft{Once: once, To: to, Text: in.Text, Precedence: prec, TTL: ttl, Burn: time.Duration(in.BurnS) * time.Second, Ask: in.AskAck}
+	d.Age, err = ageOf(in.AgeS)
+	if err != nil {
+		return err
+	}
 	if in.ReplyTo != "" && d.ReplyTo.UnmarshalText([]byte(in.ReplyTo)) != nil {
 		return httpd.BadRequest("reply_to must be the id of a message")
 	}
 	m, err := r.Session.Send(r.Context(), d)
 	return httpd.Created(w, r, m, err)
+}
+
+// ageOf checks the age_s of a request.
+func ageOf(seconds int64) (time.Duration, error) {
+	if seconds < 0 || seconds > httpd.MaxTTLSeconds {
+		return 0, httpd.BadRequest("age_s must be 0 to %d", int64(httpd.MaxTTLSeconds))
+	}
+	return time.Duration(seconds) * time.Second, nil
 }
 
 // conversationOf is what a request writes to: a person, or a conversation of any
@@ -274,6 +288,12 @@ func messageView(m chat.Message) wire.Message {
 		Received: wire.At(m.Received), Expires: wire.At(m.Expires), BurnS: int64(m.BurnAfter / time.Second),
 		State: string(m.State), ReasonCode: m.Reason.Code, Reason: m.Reason.Text, Hint: m.Reason.Hint, Unread: m.Unread, Place: fmt.Sprintf("%016x", m.Place), Dismissed: m.Dismissed,
 		ReasonName: m.Reason.Name, ReasonBytes: m.Reason.Bytes, Withheld: m.Withheld, Fetched: m.Fetched, Said: talk.Said(m.Said),
+	}
+	v.Delayed = m.DelayedAt(m.Received)
+	v.MayBeOld, v.Dated = m.MayBeOld, wire.At(m.Dated)
+	if m.Overdue {
+		v.Overdue = true
+		v.Expires = v.Received
 	}
 	if m.Type == chat.TypeText && m.State != chat.StateRecalled {
 		v.Text = &m.Text

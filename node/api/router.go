@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"time"
 
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
@@ -28,6 +29,7 @@ type router struct {
 	httpd.Table
 	timeouts listen.Timeouts
 	log      *slog.Logger
+	date     func() time.Time
 
 	node     Node
 	logins   *logins
@@ -42,7 +44,7 @@ type router struct {
 
 func newRouter(in *logins, cfg Config) *router {
 	return &router{
-		timeouts: cfg.Timeouts, log: cfg.Log, node: cfg.Node, logins: in, sessions: in.sessions, callers: in.callers,
+		timeouts: cfg.Timeouts, log: cfg.Log, date: cfg.Date, node: cfg.Node, logins: in, sessions: in.sessions, callers: in.callers,
 		streams: newStreams(cfg.Hub, in.callers, cfg.Timeouts),
 	}
 }
@@ -50,7 +52,7 @@ func newRouter(in *logins, cfg Config) *router {
 // build returns the handler for the routes that have been added.
 func (m *router) build() *httpd.Router {
 	table := observed(recordingServed(m.Table, m.log), m.observe)
-	return httpd.NewRouter(table, httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts, Logins: m.logins, Streams: m.streams})
+	return httpd.NewRouter(table, httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts, Logins: m.logins, Streams: m.streams, Date: m.date})
 }
 
 // fail writes the error response for a request, and logs internal errors.

@@ -60,7 +60,7 @@ type mapObject struct {
 func decodeObjects(items []chat.Item) (out []mapObject) {
 	for _, i := range items {
 		if e, err := object.Unpack(i.Key, i.Body); err == nil && i.Space == object.Space && i.Personal == object.IsAlert(e.Type) {
-			out = append(out, mapObject{i, e})
+			out = append(out, mapObject{i, e.Redated(i.Skew, i.Changed)})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b mapObject) int { return object.Compare(a.Personal, a.Version, b.Personal, b.Version) })
@@ -72,6 +72,7 @@ func metadataView(i chat.Item) wire.Object {
 	return wire.Object{
 		ID: i.Key, In: i.In.String(), Everybody: i.Everybody, Author: i.Author.ID.String(), AuthorName: i.Author.Name, Mine: i.Author.Self,
 		Points: [][]float64{}, Changed: wire.Time{Time: i.Changed}, Deleted: i.Deleted, Readers: i.Readers, Reached: len(i.Reached), Fetched: len(i.Fetched),
+		MayBeOld: i.MayBeOld, Dated: wire.At(i.Dated),
 	}
 }
 
@@ -93,7 +94,7 @@ func (h mapObject) view() wire.Object {
 	v.Stale.Time = o.Stale
 	if h.Personal {
 		v.Stale.Time = h.Expires // an alert holds until it is cancelled, whatever its event says
-		v.Remarks, v.FixTime.Time = emergency.Unstamp(o.Remarks)
+		v.Remarks, v.FixTime.Time = emergency.FixOf(h.Item, o.Remarks)
 	}
 	return v
 }
@@ -205,14 +206,14 @@ func (store storeFunc) put(r *httpd.Request) (any, error) {
 			return nil, err
 		}
 	}
-	if in.FixTime.After(r.Received) {
-		in.FixTime.Time = r.Received
+	if in.FixTime.After(r.Date()) {
+		in.FixTime.Time = r.Date()
 	}
 	o, err := objectOf(in)
 	if err != nil {
 		return nil, err
 	}
-	e, err := o.Event(d.Key, old, r.Received)
+	e, err := o.Event(d.Key, old, r.Date())
 	if err == nil {
 		d.Body, err = object.Pack(e)
 	}

@@ -15,6 +15,7 @@ type NewText struct {
 	BurnS   int64  `json:"burn_s,omitempty"`
 	ReplyTo string `json:"reply_to,omitempty"` // a message of the same conversation
 	AskAck  bool   `json:"ask_ack,omitempty"`
+	AgeS    int64  `json:"age_s,omitempty"` // how long ago it was written
 }
 
 // NewLocation is the body of POST /v1/locations. It has a position, or Here to send the node's own.
@@ -47,6 +48,10 @@ type Message struct {
 	Sent         Time       `json:"sent"`
 	Received     Time       `json:"received,omitzero"`
 	Expires      Time       `json:"expires"`
+	Delayed      bool       `json:"delayed,omitempty"`
+	MayBeOld     bool       `json:"may_be_old,omitempty"`
+	Dated        Time       `json:"dated,omitzero"`
+	Overdue      bool       `json:"overdue,omitempty"`
 	BurnS        int64      `json:"burn_s,omitempty"`
 	State        string     `json:"state"`
 	Delivered    *Delivered `json:"delivered,omitempty"`

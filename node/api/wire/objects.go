@@ -26,6 +26,8 @@ type Object struct {
 	Fetched    int         `json:"fetched,omitempty"` // for an emergency: recipients who have it on a client
 	FetchID    string      `json:"fetch_id,omitempty"`
 	FixTime    Time        `json:"fix_time,omitzero"` // for an emergency: when its sender was at that position
+	MayBeOld   bool        `json:"may_be_old,omitempty"`
+	Dated      Time        `json:"dated,omitzero"`
 }
 
 // Objects is the response of GET /v1/objects.

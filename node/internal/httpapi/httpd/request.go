@@ -24,6 +24,15 @@ type Request struct {
 	Pause    time.Duration // the longest allowed between two pieces of a streamed body
 
 	timeouts listen.Timeouts
+	date     func() time.Time
+}
+
+// Date returns the time by the node's clock, which may differ from the system clock of Received.
+func (r *Request) Date() time.Time {
+	if r.date == nil {
+		return r.Received
+	}
+	return r.date()
 }
 
 // A Session is a user's login, and gives a handler their data.

@@ -27,6 +27,7 @@ type Config struct {
 	// Handlers find these in their Request.
 	Logins  Logins
 	Streams Streams
+	Date    func() time.Time // the node's clock; nil means the system's
 }
 
 // A Router serves the routes of a table.
@@ -52,6 +53,7 @@ func (rt *Router) serve(w http.ResponseWriter, raw *http.Request, route Route) {
 	caller, err := rt.cfg.Identify(raw, route)
 	raw = withClient(raw, caller)
 	r := &Request{Request: raw, Input: input{w, raw, pause}, Caller: caller, Logins: rt.cfg.Logins, Streams: rt.cfg.Streams, Received: time.Now(), Pause: pause, timeouts: rt.cfg.Timeouts}
+	r.date = rt.cfg.Date
 	r.Local = listen.From(raw).Operator || listen.Loopback(raw)
 	if err == nil {
 		err = caller.Require(route.Audience, route.Switches...)

@@ -58,6 +58,15 @@ func Unstamp(remarks string) (rest string, fix time.Time) {
 	return remarks[:max(i, 0)], fix
 }
 
+// FixOf is Unstamp for the remarks of a stored emergency. The time is by this node's clock.
+func FixOf(item chat.Item, remarks string) (rest string, fix time.Time) {
+	rest, fix = Unstamp(remarks)
+	if !fix.IsZero() {
+		fix = fix.Add(item.Skew)
+	}
+	return rest, fix
+}
+
 // Draft returns a new emergency for everybody.
 func Draft(id, name string, at [2]float64, fix, now time.Time) (chat.ItemDraft, error) {
 	o := object.Object{Kind: object.Emergency, Label: "SOS " + name, Points: [][2]float64{at}}
@@ -112,7 +121,7 @@ func move(ctx context.Context, items chat.Items, item chat.Item, to chat.Locatio
 	}
 	o := object.Of(&old)
 	var was time.Time
-	o.Remarks, was = Unstamp(o.Remarks)
+	o.Remarks, was = FixOf(item, o.Remarks)
 	if was.IsZero() && !unplaced(o) {
 		return chat.ErrNotFound
 	}

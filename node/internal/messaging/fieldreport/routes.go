@@ -71,7 +71,7 @@ func (s service) forms(r *httpd.Request) (any, error) {
 }
 
 func (s service) defaults(r *httpd.Request, f form) answers {
-	a := answers{callsignLabel: s.callsign(r), timeLabel: dateTimeGroup(r.Received)}
+	a := answers{callsignLabel: s.callsign(r), timeLabel: dateTimeGroup(r.Date())}
 	at, hasFix := s.here()
 	if !hasFix || r.Policy.NoLocation != "" || r.Require(httpd.Insiders) != nil {
 		return a

@@ -146,10 +146,10 @@ func raise(r *httpd.Request) (any, error) {
 	if b, err := hex.DecodeString(id); err != nil || len(b) != 16 {
 		return nil, httpd.BadRequest("the id must be 32 random hexadecimal digits")
 	}
-	if in.FixTime.After(r.Received) {
-		in.FixTime.Time = r.Received
+	if in.FixTime.After(r.Date()) {
+		in.FixTime.Time = r.Date()
 	}
-	return nil, emergency.Raise(r.Context(), r.Session.Talk().Items(), id, r.Session.Self().Name, [2]float64{in.Lat, in.Lon}, in.FixTime.Time, r.Received)
+	return nil, emergency.Raise(r.Context(), r.Session.Talk().Items(), id, r.Session.Self().Name, [2]float64{in.Lat, in.Lon}, in.FixTime.Time, r.Date())
 }
 
 // connect issues a token. Its scope is the app and one argument: a language or a conversation.
