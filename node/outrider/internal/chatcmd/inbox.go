@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
+	"outrider/node/chat/say"
 	"outrider/node/outrider/internal/cli"
 	"outrider/offline/typed"
 )
@@ -164,8 +165,17 @@ func labelIn(in string, p wire.Person) string {
 	return p.Label()
 }
 
+// ageNote says how old a delayed message is or may be. It is empty for any other.
+func ageNote(a *cli.App, m wire.Message) string {
+	return say.Age{Sent: m.Sent.Time, Dated: m.Dated.Time, Delayed: m.Delayed, MayBeOld: m.MayBeOld, Overdue: m.Overdue}.Note(a.NodeNow())
+}
+
 func showLine(a *cli.App, m wire.Message) {
-	a.Printf("%s  %s > %s  %s  [%s %s]\n", cli.When(m.Sent.Time), cli.Clean(m.From.Label()), cli.Clean(labelIn(m.In, m.To)), cli.Clean(gist(m)+saidText(m)), cli.Clean(stateText(m)), cli.Clean(m.ID))
+	text := gist(m) + saidText(m)
+	if note := ageNote(a, m); note != "" {
+		text = "(" + note + ") " + text
+	}
+	a.Printf("%s  %s > %s  %s  [%s %s]\n", cli.When(m.Sent.Time), cli.Clean(m.From.Label()), cli.Clean(labelIn(m.In, m.To)), cli.Clean(text), cli.Clean(stateText(m)), cli.Clean(m.ID))
 }
 
 func inboxDismissCmd(a *cli.App) *cobra.Command {

@@ -54,7 +54,7 @@ this marks a received message as read; with --json or in a pipe, that needs
 			err = a.Answer(raw, func() {
 				showMessage(a, m)
 				if m.Location != nil {
-					showPlace(a, *m.Location, a.WhereHere(cmd.Context()), time.Now())
+					showPlace(a, *m.Location, a.WhereHere(cmd.Context()), a.NodeNow())
 				}
 			})
 			if err != nil || !seen {
@@ -80,6 +80,7 @@ func showMessage(a *cli.App, m wire.Message) {
 	row("to", labelIn(m.In, m.To))
 	row("sent", cli.When(m.Sent.Time))
 	row("received", cli.When(m.Received.Time))
+	row("age", ageNote(a, m))
 	row("expires", cli.When(m.Expires.Time))
 	if m.BurnS > 0 {
 		row("burns", cli.SpanText(time.Duration(m.BurnS)*time.Second)+" after it was read")

@@ -324,7 +324,7 @@ func drySavedKeep(ctx context.Context, a *cli.App, args []string) (items []strin
 	for _, e := range d.Entries {
 		switch end := e.Saved.AddDate(0, 0, int(days)); {
 		case days == 0:
-		case end.Before(time.Now()):
+		case end.Before(a.NodeNow()):
 			items = append(items, entryPath(e)+" at once")
 		default:
 			items = append(items, entryPath(e)+" on "+end.Format(time.DateOnly))

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"unicode"
 
 	"github.com/spf13/cobra"
@@ -33,6 +34,8 @@ type App struct {
 	WriteErr error // first error of writing to out
 
 	alsoLocked bool // see AlsoLocked
+
+	nodeAhead atomic.Int64 // nanoseconds by which the node's clock is ahead of the system's
 }
 
 // namedDir returns the data directory as the operator names it.

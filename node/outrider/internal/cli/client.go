@@ -49,6 +49,7 @@ func (a *App) Client() (*Client, error) {
 	}
 	c := NewClient(dir)
 	c.Token = a.loadToken(dir)
+	c.HTTP.Transport = withNodeClock{c.HTTP.Transport, &a.nodeAhead}
 	c.Rooms = !a.JSON || a.Rooms // a script from before rooms would take their messages for private ones
 	return c, nil
 }

@@ -8,7 +8,7 @@ import { addWords, clock, t } from '../lib/i18n.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { preview } from '../ui/line.mjs';
-import { aged, iconButton, nameText, styles } from '../ui/parts.mjs';
+import { aged, ageNote, iconButton, nameText, styles } from '../ui/parts.mjs';
 import { followPolicy, notify, OBLIGATION_TAG, WATCH_TAG, withdraw } from './notify.mjs';
 import { complete, follow, levelOf, markOpened, pending } from './pending.mjs';
 import { askForSound, repeat, signal, soundWithheld } from './signal.mjs';
@@ -46,7 +46,7 @@ export function watch(bar, hint) {
   let painted = '';
   const update = () => {
     const list = pending();
-    const signature = JSON.stringify(list.length ? [list[0].key, describe(list[0]), list.length, list.every(isSilenced)] : '');
+    const signature = JSON.stringify(list.length ? [list[0].key, describe(list[0]), list[0].message?.sent, list[0].thing?.dated, list.length, list.every(isSilenced)] : '');
     // Repaint only on change: a button that is replaced during a press loses the click.
     if (signature !== painted) paint(bar, list);
     painted = signature;
@@ -112,6 +112,7 @@ function paint(bar, list) {
     return;
   }
   const { what, who, text: line, hash } = describe(first);
+  const note = first.message?.edited && !first.message.may_be_old ? null : ageNote(first.message ?? first.thing);
   const open = () => {
     document.querySelectorAll('dialog').forEach((d) => d.close());
     markOpened(first);
@@ -125,7 +126,7 @@ function paint(bar, list) {
   replace(bar,
     h('button', { type: 'button', class: 'alert-open', id: 'alert-open', onclick: open }, icon(first.thing ? 'warn' : first.level),
       h('span', { class: 'alert-words' },
-        h('span', { class: 'alert-head' }, h('b', what), ' ', h('bdi', who), ' ', aged(first.time)), ' ',
+        h('span', { class: 'alert-head' }, h('b', what), ' ', h('bdi', who), ' ', note ? null : aged(first.time)), ' ', note, ' ',
         h('bdi', { class: 'alert-text' }, line)), ' ',
       h('span', { class: 'alert-go' }, t('alert.open'), ' ', list.length > 1 ? h('small', t('alert.more', { n: list.length - 1 })) : null)),
     list.every(isSilenced) ? null : iconButton('muted', t('alert.silence'), silence, { id: 'alert-silence' }));

@@ -13,7 +13,7 @@ import * as drafts from './drafts.mjs';
 import * as files from './files.mjs';
 import * as shelf from './shelf.mjs';
 import { hear, tell } from './store.mjs';
-import { discard, isLarge, upload } from './upload.mjs';
+import { ageOf, discard, isLarge, upload } from './upload.mjs';
 
 const RETRY_MS = 3000; // after a failure, or after another tab's last heartbeat
 const HEARTBEAT_MS = 700;
@@ -196,7 +196,7 @@ async function attempt(id, e) {
   tabState.stop = stop;
   if (!e.tried) shelf.change([[id, { ...e, tried: true }]]);
   try {
-    const m = await (e.kind === 'text' ? api.call('POST', '/messages', { body: { in: e.to, text: e.text, ...e.options }, once: id, user }) : upload(id, e, { user, signal: stop.signal, progress }));
+    const m = await (e.kind === 'text' ? api.call('POST', '/messages', { body: { in: e.to, text: e.text, age_s: ageOf(e), ...e.options }, once: id, user }) : upload(id, e, { user, signal: stop.signal, progress }));
     if (mayRun() && user === shelf.holder.user) sent(m);
     if (e.recalls) await api.recall(e.recalls).catch(() => {}); // the chat then shows both
     // Discard the node's upload only after the entry's removal is stored: until then the send may

@@ -6,12 +6,19 @@ import { PART, partAt, whole } from './files.mjs';
 
 const STALL_MS = 45000; // without progress for this long, the connection counts as dead
 const ENCRYPTED_BYTES_PER_MS = 500; // the speed of the slowest supported board
+const MIN_AGE_MS = 5000;
 const MAX_OFFSET_RETRIES = 3;
 
 /** @typedef {import('./shelf.mjs').Entry} Entry */
 /** @typedef {{user: string, signal: AbortSignal, progress: (sent: number) => void}} Run */
 
 export const isLarge = (/** @type {Entry} */ e) => e.kind === 'file' && e.size > PART;
+
+/** How many seconds an entry has waited, if that matters. The node needs no right clock on this device for it. */
+export function ageOf(/** @type {Entry} */ e) {
+  const waited = Date.now() - e.at;
+  return e.at > 0 && waited >= MIN_AGE_MS ? Math.round(waited / 1000) : undefined;
+}
 
 const pathOf = (/** @type {string} */ id, /** @type {Entry} */ e) => `/uploads/${id}?size=${e.size}`;
 
@@ -22,20 +29,20 @@ const pathOf = (/** @type {string} */ id, /** @type {Entry} */ e) => `/uploads/$
  * @param {Run} run
  */
 export async function upload(id, e, run) {
-  const sendPath = `/files${api.query({ in: e.to, name: e.name, ...e.options })}`;
+  const sendPath = () => `/files${api.query({ in: e.to, name: e.name, age_s: ageOf(e), ...e.options })}`;
   const headers = { 'Idempotency-Key': id, 'Content-Type': /^[\w.+-]+\/[\w.+-]+$/.test(e.type) ? e.type : 'application/octet-stream' };
   const responseTimeout = STALL_MS + e.size / ENCRYPTED_BYTES_PER_MS;
   for (let retries = 0; isLarge(e); retries++) {
     try {
       await uploadParts(id, e, run);
-      return await post(`${sendPath}&upload=${id}&size=${e.size}`, null, headers, run, responseTimeout);
+      return await post(`${sendPath()}&upload=${id}&size=${e.size}`, null, headers, run, responseTimeout);
     } catch (/** @type {any} */ error) {
       if (error.code === 'no_room_for_upload') break;
       if (error.code !== 'wrong_offset' || retries === MAX_OFFSET_RETRIES) throw error;
     }
   }
   await discard(id, e, run.user);
-  return post(sendPath, await whole(id, e.size), headers, run, responseTimeout);
+  return post(sendPath(), await whole(id, e.size), headers, run, responseTimeout);
 }
 
 /**

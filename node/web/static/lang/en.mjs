@@ -455,6 +455,10 @@ export default {
   'retry': 'Retry',
 
   'age.now': 'just now',
+  'age.written': 'written {ago}',
+  'age.dated': 'may be old: dated {ago}',
+  'age.overdue': 'overdue: dated {ago}',
+  'age.unknown': 'may be old: written {ago} or earlier',
   'age.ago': '{span} ago',
   'span.s': '{n} s',
   'span.min': '{n} min',

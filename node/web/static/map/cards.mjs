@@ -10,7 +10,7 @@ import { conversationIn } from '../model.mjs';
 import { answerPanel } from '../obligations/answer.mjs';
 import { formatBearing } from '../place/bearing.mjs';
 import { reportLink } from '../report/onmap.mjs';
-import { aged, nameText } from '../ui/parts.mjs';
+import { aged, ageNote, nameText } from '../ui/parts.mjs';
 import { ROLES, SIDES } from './form.mjs';
 import { bearingTo, way } from './geometry.mjs';
 import { metresText } from './grid.mjs';
@@ -91,10 +91,11 @@ export function card(thing, own, selected, actions) {
   if (thing.outline) sign.firstChild.setAttribute('stroke', colourOf(thing.object.colour)?.slice(0, 7) ?? 'currentColor');
   const freshness = thing.status ?? (thing.old ? 'old' : 'recent');
   const status = freshness !== 'recent' && h('span', { class: freshness === 'live' ? 'is-fresh' : 'is-old' }, t(`position.is.${freshness}`));
+  const source = thing.message ?? thing.object;
   const age = thing.time && aged(thing.time, (time) => (thing.object?.fix_time ? t('position.fixed', { ago: ago(time) }) : ago(time)));
   return h('li', { class: `card ${thing.object ? 'object-card' : 'place-card'} is-${thing.kind}${thing.old ? ' old' : ''}${selected ? ' chosen' : ''}` },
     h('button', { type: 'button', class: 'place-row', 'data-focus': 'show', 'aria-pressed': String(selected), onclick: () => actions.show(thing) }, sign,
-      h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, thing.name), ' ', h('span', { class: 'quiet' }, joinWithDots(thing.object && (thing.object.layer ?? kindText(thing)), status, age))), ' ', own && !thing.unplaced ? distanceAndBearing(own, thing) : null),
+      h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, thing.name), ' ', h('span', { class: 'quiet' }, joinWithDots(thing.object && (thing.object.layer ?? kindText(thing)), status, age, source?.may_be_old && ageNote(source)))), ' ', own && !thing.unplaced ? distanceAndBearing(own, thing) : null),
     thing.object ? objectLines(thing, selected, actions) : personLines(thing, selected, actions),
     selected && thing.object && !thing.unplaced ? h('div', { class: 'place-keys' }, navigateButton(thing, actions),
       thing.object.layer && thing.kind === 'marker' ? key('pin', t('map.kind.marker'), () => actions.mark(thing), { 'data-focus': 'mark' }) : null) : null);

@@ -7,7 +7,7 @@ import { t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
 import { changed, forbidden, on } from '../model.mjs';
-import { aged, button, dialog, mapModules, nameText, precedenceChip, precedenceOf, reasonText } from '../ui/parts.mjs';
+import { aged, ageNote, button, dialog, mapModules, nameText, precedenceChip, precedenceOf, reasonText } from '../ui/parts.mjs';
 import { answerPanel, attempt, closeDialogs } from './answer.mjs';
 import { describe, excerpt, ICONS, missingLines } from './describe.mjs';
 import { obligations, post, shown } from './list.mjs';
@@ -38,7 +38,7 @@ function card(o) {
   const { what, who } = describe(o);
   const error = h('p', { class: 'error', role: 'alert' });
   return h('li', { class: 'open-card', 'data-kind': o.overdue ? 'overdue' : o.kind },
-    h('p', { class: 'open-title' }, icon(ICONS[o.kind]), h('span', { class: 'strong' }, what), aged(o.time)),
+    h('p', { class: 'open-title' }, icon(ICONS[o.kind]), h('span', { class: 'strong' }, what), ageNote(o.message ?? o.emergency) ?? aged(o.time)),
     h('p', { class: 'strong' }, h('bdi', who || nameText(o.message?.to ?? o.from)), ' ', o.kind === 'order' ? precedenceChip(precedenceOf(o.message)) : null),
     BODIES[o.kind](o, error), error);
 }

@@ -5,7 +5,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { addWords } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import { on } from '../model.mjs';
-import { styles } from '../ui/parts.mjs';
+import { ageNote, styles } from '../ui/parts.mjs';
 import { describe, ICONS } from './describe.mjs';
 import { follow, obligations, ofEmergency, shown } from './list.mjs';
 import { openSheet } from './sheet.mjs';
@@ -47,7 +47,7 @@ export function mount(bars) {
     const more = rest.length + obligations.more;
     strip.dataset.kind = first.overdue ? 'overdue' : first.kind;
     replace(key, icon(ICONS[first.kind]),
-      h('span', { class: 'open-words' }, h('span', h('span', { class: 'strong' }, what), ' ', h('bdi', who)), ' ', h('bdi', { class: 'open-line' }, line)), ' ',
+      h('span', { class: 'open-words' }, h('span', h('span', { class: 'strong' }, what), ' ', h('bdi', who)), ' ', ageNote(first.message ?? first.emergency), ' ', h('bdi', { class: 'open-line' }, line)), ' ',
       more > 0 ? h('span', { class: 'open-count' }, `+${more}`) : icon('down_small'));
   };
   const putFirst = (id = '') => {

@@ -217,7 +217,7 @@ export class Net {
       markRead();
       return;
     }
-    if (now() - Date.parse(m.sent) > MAX_NOTE_AGE_MS) return;
+    if (m.may_be_old || now() - Date.parse(m.sent) > MAX_NOTE_AGE_MS) return;
     const frames = await fetched(m).then(async (blob) => ogg.read(new Uint8Array(await blob.arrayBuffer())), () => { this.#seenNotes.delete(m.id); });
     if (!frames || this.#closed) return;
     const spurt = this.player.spurt(m.from.id, id, PRECEDENCES.indexOf(precedenceOf(m)));

@@ -8,7 +8,7 @@ import { clock, day, fullTime, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { reportCard } from '../report/card.mjs';
 import { linkGrids, positionCard } from '../place/card.mjs';
-import { button, bytes, conferenceRows, details, expiryChip, fileHeld, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
+import { ageNote, button, bytes, conferenceRows, details, expiryChip, fileHeld, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { compareKey } from './person.mjs';
 import { slots } from './slots.mjs';
@@ -38,7 +38,7 @@ export function messageItem(m) {
   const bubble = h('article', { class: `bubble ${p.toLowerCase()}`, 'aria-label': who, tabindex: '-1', 'data-focus': 'bubble' },
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
     own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author'), standing(m.from)),
-    talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
+    ageNote(m), talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
       (m.state === 'failed' || fileHeld(m) || ['late_author', 'old_key', 'unverified', 'catching_up', 'sent_to_new_key'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
       lastLine(m)));
   return h('li', { class: own ? 'message own' : 'message', 'data-id': m.id }, bubble);
@@ -52,7 +52,7 @@ function lastLine(m) {
   const sameDay = new Date(m.received).toDateString() === new Date(m.sent).toDateString();
   return h('footer', { class: 'meta' },
     late(m) ? h('span', { class: 'late' }, icon('carried'), t('talk.came', { time: sameDay ? clock(m.received) : `${day(m.received)}, ${clock(m.received)}` })) : null,
-    endsSoon(m) ? expiryChip(m) : null,
+    endsSoon(m) && !m.overdue ? expiryChip(m) : null,
     h('button', { type: 'button', class: 'state-button', 'data-focus': 'state', onclick: () => details(m.id) },
       h('time', { datetime: isoOrNull(written), title: fullTime(written) }, clock(written)), isOwn(m) && personIn(m.in) !== m.from?.id ? stateMark(m, true) : null, h('span', { class: 'vh' }, t('details.title'))));
 }

@@ -48,6 +48,19 @@ export function aged(time, make = ago) {
   return el;
 }
 
+/**
+ * The warning that a message or map object came late or may be old; null if it needs none.
+ * @param {{sent?: string, changed?: string, dated?: string, delayed?: boolean, may_be_old?: boolean, overdue?: boolean} | undefined} m
+ */
+export function ageNote(m) {
+  if (!m?.delayed && !m?.may_be_old) return null;
+  const doubt = m.dated ? 'age.dated' : 'age.unknown';
+  const key = m.may_be_old ? doubt : 'age.written';
+  const note = aged(m.dated ?? m.sent ?? m.changed, (time) => t(m.overdue ? 'age.overdue' : key, { ago: ago(time) }));
+  note.classList.add('age-note');
+  return note;
+}
+
 const validISO = (time) => (Number.isNaN(Date.parse(time)) ? null : new Date(time).toISOString());
 
 /** Brings all ages on the screen up to date. */
