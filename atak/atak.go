@@ -255,6 +255,10 @@ type Config struct {
 
 	// Listen opens the listeners for Stream and HTTPS. If it is nil, they use TCP.
 	Listen func(addr string) (net.Listener, error)
+
+	// If Now may be provisional, ErasureTime is the time by which stored data expires, and SystemTime
+	// is that of files' modification dates. Both default to Now.
+	ErasureTime, SystemTime func() time.Time
 }
 
 func (c *Config) aligned(period time.Duration) time.Duration {

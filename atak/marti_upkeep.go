@@ -58,10 +58,10 @@ func (u *fileUpkeep) itemChanged(it Item) {
 }
 
 // run works until ctx ends. Its first round completes what an earlier session left undone.
-func (u *fileUpkeep) run(ctx context.Context, files depot.Depot, log *slog.Logger) {
+func (u *fileUpkeep) run(ctx context.Context, files depot.Depot, now func() time.Time, log *slog.Logger) {
 	var reported string
 	for {
-		next, expireErr := files.ExpireFiles(ctx)
+		next, expireErr := files.ExpireFilesAt(ctx, now())
 		markers, err := files.SyncAttachments(ctx)
 		for _, uid := range markers {
 			u.markers.add(MessageID(uid), true)
@@ -75,7 +75,7 @@ func (u *fileUpkeep) run(ctx context.Context, files depot.Depot, log *slog.Logge
 			log.Debug("atak: share attachments and expire files", "err", failed)
 			pause = time.Minute
 		}
-		if left := next.Sub(files.Now()); !next.IsZero() {
+		if left := next.Sub(now()); !next.IsZero() {
 			pause = min(pause, max(left, time.Second))
 		}
 		select {

@@ -47,8 +47,8 @@ type knownDevice struct {
 }
 
 func openRegistry(cfg Config, user PersonID, keys cursor.Keys) *registry {
-	store := cursor.Open(filepath.Join(cfg.Dir, "cursors", string(user)), keys, cfg.Now, cfg.Room)
-	r := &registry{store: store, uids: alias.OpenUIDs(store, cfg.Now), ids: alias.MessageIDs{Store: store}, log: cfg.Log}
+	store := cursor.Open(filepath.Join(cfg.Dir, "cursors", string(user)), keys, cfg.ErasureTime, cfg.Room)
+	r := &registry{store: store, uids: alias.OpenUIDs(store, cfg.ErasureTime), ids: alias.MessageIDs{Store: store}, log: cfg.Log}
 	if json.Unmarshal([]byte(store.Get(devicesTable, "list")), &r.devices) != nil {
 		r.devices = nil
 	}

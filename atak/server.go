@@ -64,6 +64,12 @@ func New(cfg Config) *Server {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.ErasureTime == nil {
+		cfg.ErasureTime = cfg.Now
+	}
+	if cfg.SystemTime == nil {
+		cfg.SystemTime = cfg.Now
+	}
 	if cfg.Interval <= 0 {
 		cfg.Interval = 30 * time.Second
 	}

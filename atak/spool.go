@@ -34,7 +34,7 @@ func (s *Server) openSpool(user User) (*spool, error) {
 	if had, ok := user.(earlierKeys); ok {
 		earlier = had.EarlierSpoolKeys()
 	}
-	sp, err := depot.OpenSpool(filepath.Join(s.spoolDir(), string(user.Self().ID)), s.cfg.Now, user.SpoolKey(), earlier...)
+	sp, err := depot.OpenSpool(filepath.Join(s.spoolDir(), string(user.Self().ID)), s.cfg.SystemTime, user.SpoolKey(), earlier...)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (s *Server) spoolDir() string { return filepath.Join(s.cfg.Dir, "spool") }
 // sweepSpools deletes old files of all users, hourly until ctx ends.
 func (s *Server) sweepSpools(ctx context.Context) error {
 	for {
-		if err := depot.SweepAll(s.spoolDir(), s.cfg.Now); err != nil {
+		if err := depot.SweepAll(s.spoolDir(), s.cfg.SystemTime); err != nil {
 			s.log.Warn("atak: sweep files", "err", err)
 		}
 		select {

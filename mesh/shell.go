@@ -407,8 +407,12 @@ func (s *Shell) Status() (st Status) {
 func (s *Shell) Elapsed() time.Duration {
 	select {
 	case <-s.ready:
-		return time.Duration(s.now())
 	case <-s.done:
+	}
+	select {
+	case <-s.ready: // also after the agent has ended
+		return time.Duration(s.now())
+	default:
 		return 0
 	}
 }

@@ -72,7 +72,7 @@ func (n *member) takDeps() tak.Deps {
 	return tak.Deps{
 		Cameras:  func(user identity.UserID) ([]string, error) { return n.viewers().Names(n.cameras, user) },
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Key: n.home.Key(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
-		Users: n.home.Accounts, Roster: n.hosted, Policies: n.rules, Hosts: func() []string { return tak.Hosts(n.cfg) }, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
+		Users: n.home.Accounts, Roster: n.hosted, Policies: n.rules, Hosts: func() []string { return tak.Hosts(n.cfg) }, Now: n.clock.Shown, CredentialTime: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
 		Networks: tak.Networks(n.cfg, n.reach.Links), Options: n.guard.Rules, Maps: maps.In(n.home.Path("maps")), Expiry: n.expiry, Issued: n.credentialIssued,
 		Clear:   func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
 		Changed: n.conditions.Next, GraceEnds: n.guard.GraceEnds,

@@ -117,7 +117,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	keepSettings(n.home)
 	n.silence = n.openSilence()
 	n.near.SetSilence(n.silence.On)
-	open, err := listeners.Open(n.home, n.cfg, n.clock, n.around.Listen, n.log)
+	open, err := listeners.Open(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
 	if err != nil {
 		return config.PortHint(err)
 	}

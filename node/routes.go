@@ -51,7 +51,7 @@ import (
 func (n *Node) apiConfig() api.Config {
 	site := n.listeners.Page
 	return api.Config{
-		Hosts: n.listeners.Hosts, HostAllowed: site.HostAllowed, OldDevice: site.OldDevice, Hub: n.hub, Web: site.WithInstall(n.page()), Log: n.log, Date: n.clock.Now,
+		Hosts: n.listeners.Hosts, HostAllowed: site.HostAllowed, OldDevice: site.OldDevice, Hub: n.hub, Web: site.WithInstall(n.page()), Log: n.log, Date: n.clock.Shown,
 		Features: []api.Feature{api.Mount(status.HealthRoutes(n.figures.Health), page.Routes(site), silence.Routes(n.silence))},
 	}
 }

@@ -16,8 +16,13 @@ func (h Depot) Directory() marti.Directory { return marti.DirectoryOf(h.Host) }
 // ExpireFiles deletes the user's uploads and entries whose expiration has passed. It returns the
 // next expiration, or the zero time.
 func (h Depot) ExpireFiles(ctx context.Context) (next time.Time, err error) {
+	return h.ExpireFilesAt(ctx, h.Now())
+}
+
+// ExpireFilesAt is ExpireFiles by another clock than the host's.
+func (h Depot) ExpireFilesAt(ctx context.Context, now time.Time) (next time.Time, err error) {
 	expire := func(m marti.Meta, remove func() error) {
-		if m.Expired(h.Now()) {
+		if m.Expired(now) {
 			err = cmp.Or(err, remove())
 		} else if m.Expires > 0 && (next.IsZero() || m.Expires < next.Unix()) {
 			next = time.Unix(m.Expires, 0)

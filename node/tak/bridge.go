@@ -73,6 +73,19 @@ type Deps struct {
 	Changed func() <-chan struct{}
 	// GraceEnds returns the times at which a user's single sign-on may run out. It is required with Changed.
 	GraceEnds func(identity.UserID) []time.Time
+
+	// CredentialTime judges certificates and expires stored data, if Now may be provisional. It may be nil.
+	CredentialTime func() time.Time
+}
+
+func (d Deps) credentialTime() time.Time {
+	switch {
+	case d.CredentialTime != nil:
+		return d.CredentialTime()
+	case d.Now != nil:
+		return d.Now()
+	}
+	return time.Now()
 }
 
 // Users lists the users whose keys are stored on this node.
@@ -114,7 +127,7 @@ func New(d Deps) (*Bridge, error) {
 		d.Log.Error("the TAK bridge does not start", "err", err)
 		return nil, nil
 	}
-	b.ca.SetClock(d.Now)
+	b.ca.SetClock(d.credentialTime)
 	if err := os.MkdirAll(b.clientPath(""), 0o700); err != nil {
 		return nil, fmt.Errorf("node: up: TAK clients: %w", err)
 	}
@@ -127,6 +140,7 @@ func New(d Deps) (*Bridge, error) {
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
 		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now, Listen: d.Listen,
 		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask, Align: sleep.Aligned, Changed: d.Changed,
+		ErasureTime: d.credentialTime, SystemTime: time.Now,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.bridge.Store(b)

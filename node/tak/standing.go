@@ -52,7 +52,7 @@ func (b *Bridge) nextExpiry(users []identity.UserID) <-chan time.Time {
 			ends = append(ends, b.node.GraceEnds(user)...)
 		}
 	}
-	now := b.node.Now()
+	now := b.node.credentialTime()
 	ends = slices.DeleteFunc(ends, func(end time.Time) bool { return !end.After(now) })
 	if len(ends) == 0 {
 		return nil

@@ -66,11 +66,18 @@ func New(page http.Handler, name, password string) *Server {
 func (s *Server) start(pageLock time.Duration) {
 	p := &process{hub: api.NewHub(), pageLock: pageLock}
 	key := func(id identity.UserID) ([32]byte, error) { return sha256.Sum256(id[:]), nil }
-	p.handler = api.New(api.Config{
+	served := api.New(api.Config{
 		Chat: s.node, Node: s.node, Position: s.position, Hub: p.hub, Web: s.page, PageLock: pageLock, Log: slog.Default(),
 		Now:      func() time.Time { return time.Now().Add(time.Duration(p.ahead.Load())) },
 		Features: []api.Feature{api.ServeKeep(key, s.uploads, 0), api.ServeConfigs(&s.policy), api.ServeCalls(noCalls{})},
 	}).Handler()
+	p.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/clock/phone" { // its route is internal to the node
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		served.ServeHTTP(w, r)
+	})
 	s.running.Store(p)
 }
 

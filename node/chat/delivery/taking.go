@@ -3,7 +3,6 @@ package delivery
 import (
 	"context"
 	"errors"
-	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
@@ -68,8 +67,8 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 	}
 	o.msgs = append(o.msgs, m)
 	ib.epochs.NoteHome(o.T, m.Device, ev.From)
+	age, _ := ib.stamps.Lifespan(m.Inner, b)
 	if !ib.oldKeys.oldKey(m) {
-		age, _ := ib.stamps.Lifespan(m.Inner, b)
 		ib.presence.note(o, m, max(age, 0))
 	}
 	if visible && !o.unverified {
@@ -89,7 +88,7 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 	if visible && !held {
 		ib.receipts.Confirm(o.T, receipts.Note{
 			Kind: content.TypeReceipt, At: envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Prec: b.Header.Precedence,
-			Size: int64(len(b.Payload)), Age: ib.Cfg.Clock.Now().Sub(time.UnixMilli(int64(m.Inner.Sent))),
+			Size: int64(len(b.Payload)), Age: max(age, ib.stamps.Passed(m.Inner)),
 		})
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/crowd"
 	"outrider/node/api"
 	"outrider/node/api/listen"
-	"outrider/node/clocks"
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/page"
@@ -34,13 +34,13 @@ type Set struct {
 }
 
 // Open listens on the socket, and for the web app where the settings say.
-func Open(h *home.Home, c config.Config, clock *clocks.Clock, socket func(string) (net.Listener, error), log *slog.Logger) (_ *Set, err error) {
+func Open(h *home.Home, c config.Config, now func() time.Time, socket func(string) (net.Listener, error), log *slog.Logger) (_ *Set, err error) {
 	s := &Set{
-		Metrics: listen.NewScrapers("metrics", log), handout: listen.NewGuests("page-ca", log), handler: newHandlerSwitch(clock.Shown),
+		Metrics: listen.NewScrapers("metrics", log), handout: listen.NewGuests("page-ca", log), handler: newHandlerSwitch(),
 		open: listen.Listeners{Guests: listen.NewGuests("page", log), Locals: listen.NewGuests("socket", log), Log: log},
 	}
 	s.Page = page.New(page.Deps{
-		Folder: h.Place(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: clock.Now, Log: log,
+		Folder: h.Place(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: now, Log: log,
 		Handler: s.handler, Guests: s.open.Guests, CAGuests: s.handout,
 	})
 	s.open.Plain = http.HandlerFunc(s.Page.ServePlain)

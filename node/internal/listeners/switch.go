@@ -4,15 +4,12 @@ import (
 	"context"
 	"net/http"
 	"sync"
-	"time"
 )
 
 // A handlerSwitch is an http.Handler whose underlying handler can be replaced. A request that
 // arrives while no handler is installed waits instead of failing. The node replaces the handler
 // when it has finished enrolling and becomes a member of its network.
 type handlerSwitch struct {
-	now func() time.Time // for the Date header, from which the web app takes the node's time
-
 	mu      sync.Mutex
 	current *activeHandler // nil between handlers
 	next    chan struct{}  // closed when the next handler is installed
@@ -25,9 +22,7 @@ type activeHandler struct {
 	inFlight sync.WaitGroup
 }
 
-func newHandlerSwitch(now func() time.Time) *handlerSwitch {
-	return &handlerSwitch{now: now, next: make(chan struct{})}
-}
+func newHandlerSwitch() *handlerSwitch { return &handlerSwitch{next: make(chan struct{})} }
 
 // serve installs h until ctx ends, which also cancels h's requests. It returns when the last of
 // them has finished.
@@ -76,6 +71,5 @@ func (t *handlerSwitch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(active.ctx, cancel)()
-	w.Header().Set("Date", t.now().UTC().Format(http.TimeFormat))
 	active.handler.ServeHTTP(w, r.WithContext(ctx))
 }

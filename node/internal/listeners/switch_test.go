@@ -9,13 +9,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
 // Whoever calls while one handler follows another is answered by the one or
 // the other.
 func TestHandlerSwitchChanges(t *testing.T) {
-	gate := newHandlerSwitch(time.Now)
+	gate := newHandlerSwitch()
 	server := httptest.NewServer(gate)
 	defer server.Close()
 
@@ -70,7 +69,7 @@ func TestHandlerSwitchChanges(t *testing.T) {
 // A turn ends when its requests have; one that lasts hears of the end.
 func TestHandlerSwitchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gate := newHandlerSwitch(time.Now)
+		gate := newHandlerSwitch()
 		ctx, end := context.WithCancel(t.Context())
 		served := make(chan struct{})
 		stream := make(chan error, 1)
@@ -92,7 +91,7 @@ func TestHandlerSwitchEnds(t *testing.T) {
 }
 
 func TestARequestThatNoHandlerGetsHasNoAnswer(t *testing.T) {
-	gate := newHandlerSwitch(time.Now)
+	gate := newHandlerSwitch()
 	stopping, stop := context.WithCancel(t.Context())
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		go stop()

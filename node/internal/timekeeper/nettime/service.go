@@ -110,9 +110,6 @@ func (s *Service) round(ctx context.Context) (wait time.Duration) {
 	neighbours := s.d.Neighbours()
 	window := s.window(len(neighbours))
 	now := s.d.Agent.Elapsed()
-	if ctx.Err() != nil {
-		return never // the elapsed time of an agent that has stopped is meaningless
-	}
 
 	s.mu.Lock()
 	coreUp := s.readCore()
