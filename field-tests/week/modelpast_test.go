@@ -74,6 +74,7 @@ var pastFaults = map[string]string{
 	"expired reset":             "ntp A - 0s; off B - 0s; split A - 0s; newkey C A 20s; skip A 65d 2s; send C D 0s; send D C 0s",
 	"late recovery sheet":       "ntp A - 0s; skip A 125d 2s; wreck C - 0s; sheet C B 0s; send A C 0s",
 	"power cut after a reset":   "send A C 2s; restart C - 2s; newkey C A 20s; journal C - 0s; login C - 2s",
+	"saved before a long stop":  "ntp A CD 0s; ban A atak 2s; group B - 20s; leave C - 0s; save B - 20s; skip A 31d 20s; return C - 2s",
 	"expired room":              "ntp A - 0s; split C - 0s; group B - 2s; skip A 31d 2s",
 	"restored owner":            "backup A - 0s; group A - 6m; restore A - 0s",
 	"power cuts in one minute":  "send C D 2s; journal D - 0s; login D - 2s; send C D 10s; journal D - 0s; login D - 10s; send C D 2s; journal D - 0s; login D - 10s",

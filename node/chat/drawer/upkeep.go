@@ -132,6 +132,12 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h drawerRo
 // transitOver reports whether the lifetime of the message that carried r is over.
 func (d *Drawers) transitOver(r *history.Record) bool { return d.Elapsed() >= r.Ends }
 
+// undeliverable reports whether members may refuse the message that carried r as expired. They can
+// go by its date, while a node without a trusted clock does not count the time that it was off.
+func (d *Drawers) undeliverable(r *history.Record) bool {
+	return d.transitOver(r) || d.NowMS()-r.SentMS > d.Cfg.MaxTTL.Milliseconds()
+}
+
 // isOver reports whether r is due to be erased. For an entry that expires later, it makes sure
 // that d.due is no later than that time.
 func (d *Drawers) isOver(h drawerRows, r *history.Record, own, policy int) bool {
@@ -155,7 +161,7 @@ func (d *Drawers) isOver(h drawerRows, r *history.Record, own, policy int) bool 
 // members who never got them or joined later, and any version to members whom this user added.
 func (d *Drawers) isOwed(r *history.Record, others []identity.UserID, added map[identity.UserID]bool) bool {
 	own := r.Out && !r.Synced
-	if own && d.transitOver(r) && !r.Alone && !r.AllGot() && len(others) > 0 {
+	if own && d.undeliverable(r) && !r.Alone && !r.AllGot() && len(others) > 0 {
 		return true
 	}
 	if r.Kind != chat.KindRoom || !own && len(added) == 0 {
