@@ -11,7 +11,7 @@ import { confirmFetched } from './fetched.mjs';
 /** @typedef {import('../model/state.mjs').Message} Message */
 /**
  * A map object.
- * @typedef {{id: string, in: string, kind: string, author: string, author_name: string, mine: boolean, label: string, points: number[][], changed: string, stale?: string, deleted?: boolean}} Thing
+ * @typedef {{id: string, in: string, kind: string, author: string, author_name: string, mine: boolean, label: string, points: number[][], changed: string, stale?: string, deleted?: boolean, dated?: string}} Thing
  */
 /** @typedef {'EMERGENCY' | 'FLASH' | 'IMMEDIATE'} Level */
 /** @typedef {{key: string, level: Level, time: string, message?: Message, thing?: Thing}} Alert */
