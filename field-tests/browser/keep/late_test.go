@@ -1,7 +1,9 @@
 package keep
 
 import (
+	"net/http"
 	"testing"
+	"time"
 
 	"outrider/field-tests/browser/rig"
 )
@@ -28,3 +30,24 @@ func TestAnOrderFromTheOutboxSaysWhenItWasWritten(t *testing.T) {
 	reader.Judge("late-chat")
 	bob.Until("(written 7 min ago) Two vehicles", "inbox", "list", "alice")
 }
+
+func TestThePageReloadsItsDataWhenTheNodesClockSteps(t *testing.T) {
+	t.Parallel()
+	alice, _ := rig.Two(t)
+	net := newWiFi(alice)
+	s := phone(alice, net.URL, "bob")
+	holds(alice, s, "a live connection", `return `+imported("model.mjs")+`.state.connection === 'live';`)
+	rig.Eval[bool](s, async(imported("model.mjs")+`.listen((type) => { window.reloaded ||= type === 'reset'; }); return true;`))
+	net.with(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/v1/stepped" {
+			return false
+		}
+		w.Header().Set("Date", time.Now().Add(60*time.Hour).UTC().Format(http.TimeFormat))
+		w.WriteHeader(http.StatusNoContent)
+		return true
+	})
+	rig.Eval[bool](s, async(`await `+imported("lib/api.mjs")+`.call('GET', '/stepped'); return true;`))
+	s.Must(s.Wait("the reload", `window.reloaded`))
+}
+
+func imported(name string) string { return `(await import(` + module(name) + `))` }

@@ -95,6 +95,9 @@ function onOpen() {
   tell('reset', {});
 }
 
+// The times that the page holds are by the old clock, so an emergency would look expired.
+api.whenClockSteps(() => { if (live && state.connection === 'live') onOpen(); });
+
 function onDown() {
   if (state.connection === 'live') setConnection('connecting');
   if (poll) return;

@@ -24,6 +24,12 @@ export function whenSessionGone(fn) {
   onSessionGone = fn;
 }
 
+let onClockStep = () => {};
+/** Sets what is called when the node's clock has stepped. @param {() => void} fn */
+export function whenClockSteps(fn) {
+  onClockStep = fn;
+}
+
 /** Tells it for a request that did not go through call. */
 export const sessionGone = () => onSessionGone();
 
@@ -60,7 +66,8 @@ export async function call(method, path, { body, quiet, once, last, user, signal
   } catch (cause) {
     throw new ApiError(0, 'unreachable', String(cause));
   }
-  learnClock(response.headers.get('Date'), asked);
+  const stepped = learnClock(response.headers.get('Date'), asked);
+  if (stepped) onClockStep();
   if (!response.ok) {
     const e = await failure(response);
     if (e.status === 401 && !quiet && mine === sessions) onSessionGone(); // of an earlier session it says nothing

@@ -88,10 +88,13 @@ export function bytes(n) {
 /**
  * Corrects this device's clock by the node's, from the Date header of an answer
  * to a question of then: a slow answer, dated in between, corrects nothing.
+ * Returns whether the correction has changed by over a minute.
  */
 export function learnClock(dateHeader, asked) {
   const at = Date.parse(dateHeader);
+  const before = skew;
   if (Number.isFinite(at)) skew = at < asked - 5000 || at > Date.now() + 5000 ? at - Date.now() : 0;
+  return Math.abs(skew - before) > 60000;
 }
 
 export const now = () => Date.now() + skew;
