@@ -43,6 +43,7 @@ type Keeper struct {
 // time switched off is counted, and what the clock let in is judged again.
 func (k *Keeper) Watch(ctx context.Context) error {
 	behind := k.Clock.Suspect()
+	elapsed, began := k.Agent.Elapsed(), time.Now()
 	if !k.Clock.Await(ctx, k.Roster.Changed) {
 		return nil
 	}
@@ -57,7 +58,8 @@ func (k *Keeper) Watch(ctx context.Context) error {
 		return err
 	}
 	if off, some := k.Clock.Uncounted(); some {
-		k.CountOff(ctx, off)
+		suspended := k.Agent.Elapsed() - elapsed - time.Since(began) // the agent has counted that already
+		k.CountOff(ctx, off-suspended.Truncate(time.Second))
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ type App struct {
 
 	alsoLocked bool // see AlsoLocked
 
-	nodeAhead atomic.Int64 // nanoseconds by which the node's clock is ahead of the system's
+	nodeAhead atomic.Value // the time.Duration by which the node's clock is ahead of the system's
 }
 
 // namedDir returns the data directory as the operator names it.

@@ -11,12 +11,15 @@ const minNodeSkew = 5 * time.Second
 
 // NodeNow returns the time by the node's clock, which may differ from the system's. Times in
 // responses must be compared with it. Before the first response, it is the system's time.
-func (a *App) NodeNow() time.Time { return time.Now().Add(time.Duration(a.nodeAhead.Load())) }
+func (a *App) NodeNow() time.Time {
+	ahead, _ := a.nodeAhead.Load().(time.Duration)
+	return time.Now().Add(ahead)
+}
 
 // withNodeClock reads the node's clock from the Date header of each response.
 type withNodeClock struct {
 	next  http.RoundTripper
-	ahead *atomic.Int64
+	ahead *atomic.Value
 }
 
 func (t withNodeClock) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -27,9 +30,9 @@ func (t withNodeClock) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	date, err := http.ParseTime(resp.Header.Get("Date"))
 	if err == nil && date.Sub(asked).Abs() >= minNodeSkew {
-		t.ahead.Store(int64(date.Sub(asked)))
+		t.ahead.Store(date.Sub(asked))
 	} else {
-		t.ahead.Store(0)
+		t.ahead.Store(time.Duration(0))
 	}
 	return resp, nil
 }
