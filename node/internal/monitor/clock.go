@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/internal/timekeeper/nettime"
+	"outrider/node/internal/transport/nettime"
 )
 
 // harmlessError is how far the clock for certificates may be from the shown time without a warning.

@@ -21,7 +21,7 @@ import (
 	"outrider/node/figures"
 	"outrider/node/home"
 	"outrider/node/internal/admin/status"
-	"outrider/node/internal/timekeeper/nettime"
+	"outrider/node/internal/transport/nettime"
 	"outrider/node/reach"
 	"outrider/node/rules"
 	"outrider/node/stick"
