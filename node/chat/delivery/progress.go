@@ -248,6 +248,10 @@ func (pr *progress) afterReceipt(ctx context.Context, r *history.Record) {
 
 // delivered adds r's updated receipts to t, and stops tracking r if all readers have it.
 func (pr *progress) delivered(t *history.Tx, r *history.Record) {
+	if r.State == chat.StateFailed && r.Fail == history.FailRevoked && r.AnyGot() {
+		// The revocation overtook the receipt. A failed message would not follow the person to new keys.
+		r.State, r.Fail = chat.StateQueued, ""
+	}
 	pr.hist.Change(t, r)
 	if r.Settled() && !r.Synced {
 		pr.undelivered.finish(t, r)
