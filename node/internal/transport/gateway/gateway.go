@@ -280,7 +280,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
 		s.backlog.rearm(now, s.d.Agent.HeldChanged(), s.backhaul.Progressed())
-		overIP := s.withoutPacketRadios(linked)
+		overIP := s.withoutDrives(s.withoutPacketRadios(linked))
 		own = s.backhaul.Link().status(s.d.Now())
 		near = s.withoutSilent(s.inTouch(gateways, overIP, now), overIP, now)
 		own.Hears = namesOf(near)

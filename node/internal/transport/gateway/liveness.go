@@ -56,6 +56,17 @@ func (s *Service) withoutPacketRadios(linked []identity.NodeID) []identity.NodeI
 	})
 }
 
+// withoutDrives returns the neighbours that are not USB drives. A status that a drive brings may
+// be fresh, but shows no path to its gateway.
+func (s *Service) withoutDrives(linked []identity.NodeID) []identity.NodeID {
+	for _, n := range s.d.Agent.Neighbours() {
+		if n.Addr == mesh.StickAddr {
+			linked = slices.DeleteFunc(slices.Clone(linked), func(id identity.NodeID) bool { return id == n.Peer })
+		}
+	}
+	return linked
+}
+
 // unwatched reports whether one of the other workers has no link of its own that withoutSilent pings.
 func (s *Service) unwatched(workers []name) bool {
 	if !slices.ContainsFunc(workers, func(n name) bool { return n != nameOf(s.self) }) {
