@@ -21,6 +21,7 @@ const lossNotice = 72 * time.Hour
 const recNewKeys = "newkeys"
 
 // unsentCount is the value of history.KindUnsent. It is written before the new vault is open.
+// A count of 0 marks a recovery on another node, after which the number is unknown.
 type unsentCount struct {
 	Count int   `cbor:"1,keyasint"`
 	At    int64 `cbor:"2,keyasint"` // s of Clock.Elapsed
@@ -42,6 +43,16 @@ func (s *Service) countUnsent(ctx context.Context, user, aside identity.UserID) 
 	if n == 0 {
 		return nil
 	}
+	return s.storeUnsent(ctx, user, n)
+}
+
+// NoteRecovery records that a recovery sheet has given a user a device without their history, so
+// that they are warned of missing messages. The user need not be logged in.
+func NoteRecovery(ctx context.Context, s *Service, user identity.UserID) error {
+	return s.storeUnsent(ctx, user, 0)
+}
+
+func (s *Service) storeUnsent(ctx context.Context, user identity.UserID, n int) error {
 	b, err := identity.Marshal(unsentCount{n, int64(s.cfg.Clock.Elapsed() / time.Second)})
 	if err != nil {
 		return err
@@ -76,7 +87,7 @@ func (nt *notices) noteNewKeys(chain identity.Chain) error {
 	return nt.recs.PutRecord(recNewKeys, b)
 }
 
-// losses lists the notices that follow new keys or a restore.
+// losses lists the notices that follow new keys, a restore, or a recovery on another node.
 func (nt *notices) losses() (out []chat.Refused, err error) {
 	recent := func(at int64) bool { return nt.Elapsed()-at < int64(lossNotice/time.Second) }
 	var unsent unsentCount
@@ -87,11 +98,14 @@ func (nt *notices) losses() (out []chat.Refused, err error) {
 	if err != nil && !errors.Is(err, chat.ErrNotFound) {
 		return nil, fmt.Errorf("chat: read the count of unsent messages: %w", err)
 	}
+	recovered := err == nil && unsent.Count == 0 && recent(unsent.At)
 	if unsent.Count > 0 && recent(unsent.At) {
 		out = append(out, chat.Refused{Code: chat.RefusedUnsent, Count: unsent.Count})
 	}
 	var at int64
-	if back := nt.board.Back; back.Began != 0 && recent(back.Elapsed) || nt.recs.Read(recNewKeys, &at) && recent(at) {
+	newKeys := nt.recs.Read(recNewKeys, &at) && recent(at)
+	restored := nt.board.Back.Began != 0 && recent(nt.board.Back.Elapsed)
+	if recovered || newKeys || restored {
 		out = append(out, chat.Refused{Code: chat.RefusedIncomplete})
 	}
 	return out, nil
