@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -139,7 +140,11 @@ func (n *member) assembleChat() (err error) {
 		return err
 	}
 	n.linking = n.newLinking()
-	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.listeners.Page, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker, NodeName: n.linking.NodeName, OpenKeys: n.chat.OpenKeys})
+	n.accounts = admin.NewAccounts(n.admin, admin.Doors{
+		Links: clocks.Set{Clock: n.clock.Clock}, Page: n.listeners.Page, Lock: n.chat.Lock, NewVault: n.bridge.Drop,
+		DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker, NodeName: n.linking.NodeName, OpenKeys: n.chat.OpenKeys,
+		Recovered: func(ctx context.Context, user identity.UserID) error { return users.NoteRecovery(ctx, n.chat, user) },
+	})
 	n.signOuts = credentials.OpenOrders(n.roster, n.credentialSources(), n.home.Place("signouts"), n.home.Shelf(), n.log)
 	n.where = n.newLiveShares()
 	return nil

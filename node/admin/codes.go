@@ -58,6 +58,8 @@ type Doors struct {
 	// OpenKeys checks a user's password as a login does, counting wrong ones. If it is nil,
 	// nothing counts them.
 	OpenKeys func(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error)
+	// Recovered is called when a recovery phrase has given a user of another node a device here. It may be nil.
+	Recovered func(ctx context.Context, user identity.UserID) error
 }
 
 // Page gives the URLs of the node's web app.

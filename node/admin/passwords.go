@@ -91,6 +91,11 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 		return Restored{}, Sorted(err)
 	}
 	a.office.Published()
+	if a.Recovered != nil {
+		if err := a.Recovered(ctx, user); err != nil { // the account works nevertheless
+			a.office.Log.Warn("a recovered user is not warned of missing messages", "err", err)
+		}
+	}
 	return Restored{User: user}, nil
 }
 
