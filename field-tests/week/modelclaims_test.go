@@ -36,6 +36,11 @@ func (m *model) checkShown(l *mail, u *user) {
 	if l.erased[u] > 0 && l.erasureKnown(u) {
 		m.fail("returned: %s has %s again after it was erased", u.name, l.mark)
 	}
+	if l.burns {
+		// Its return is judged once. A later receipt can be from this second reading, and says
+		// nothing of what the sender knew before.
+		delete(l.erased, u)
+	}
 	if m.downtimeCounts() && time.Since(l.expires) > sweepDelay {
 		m.fail("returned: %s has %s after its expiry", u.name, l.mark)
 	}
@@ -155,7 +160,7 @@ func (m *model) checkFileClaims(l *mail) {
 		switch since, promised := l.promised[u]; {
 		case !m.explains(u, l, "file_due"):
 			delete(l.promised, u)
-		case !promised:
+		case !promised, !u.stoppedAt.Before(since): // a node that is off shows no estimate
 			l.promised[u] = time.Now()
 		case time.Since(since) > staleEstimate:
 			m.fail("overclaimed: %s is told when %s will arrive, but it does not move", u.name, l.mark)
