@@ -127,3 +127,28 @@ func TestEveryAlertHasAText(t *testing.T) {
 		}
 	}
 }
+
+func TestFixesStayCurrentWhenTheNodesClockSteps(t *testing.T) {
+	const months = 100 * 24 * time.Hour
+	synctest.Test(t, func(t *testing.T) {
+		var ahead time.Duration
+		ts := newTrackers(func() time.Time { return time.Now().Add(ahead) }, func(identity.UserID) time.Duration { return 0 })
+		for _, ahead = range []time.Duration{0, 0, months, months, -months, 0} {
+			time.Sleep(time.Minute) // virtual time
+			ts.observe("a", time.Now())
+			ts.observe("b", time.Now())
+			l := chat.Location{Fix: &chat.Fix{At: ts.inNodeTime("a", time.Now())}}
+			if newer(&l, ts.last("a")) != &l {
+				t.Errorf("clock %v ahead: the previous fix counts as newer", ahead)
+			}
+			var sent time.Time
+			err := ts.report("a", identity.UserID{}, l, func(l chat.Location) error {
+				sent = l.Fix.At
+				return nil
+			})
+			if err != nil || !sent.Equal(ts.now()) {
+				t.Errorf("clock %v ahead: sent a fix of %v (%v), want %v", ahead, sent, err, ts.now())
+			}
+		}
+	})
+}

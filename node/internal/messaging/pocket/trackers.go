@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/atak/stream"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -37,10 +38,16 @@ func (s *Service) track(app string, parse parser) httpd.Handler {
 		}
 		commands := []string{} // OwnTracks expects a list
 		if isDistress(r.URL.RawQuery, body) {
-			return commands, s.distress(c, app, distressFix(parse, r.URL.RawQuery, body, s.trackers.now()))
+			l := distressFix(parse, r.URL.RawQuery, body, s.trackers.now())
+			if l != nil {
+				l.Fix.At = s.trackers.inNodeTime(c.id, l.Fix.At)
+			}
+			return commands, s.distress(c, app, l)
 		}
 		l, err := parse(r.URL.RawQuery, body)
 		if l != nil {
+			s.trackers.observe(c.id, l.Fix.At)
+			l.Fix.At = s.trackers.inNodeTime(c.id, l.Fix.At)
 			err = s.share(c, app, *l)
 		}
 		return commands, err
@@ -117,10 +124,11 @@ type trackers struct {
 }
 
 type track struct {
-	newest  time.Time // of the fixes accepted
-	next    time.Time // monotonic: when another may be sent
+	clock   stream.SenderClock // the phone's
+	next    time.Time          // monotonic: when another may be sent
 	waiting *time.Timer
-	last    *chat.Location
+	last    *chat.Location // the newest fix accepted
+	fixedAt time.Time      // monotonic: the time of last
 }
 
 func newTrackers(now func() time.Time, interval func(identity.UserID) time.Duration) *trackers {
@@ -132,11 +140,12 @@ func (ts *trackers) report(id string, user identity.UserID, l chat.Location, sen
 	if l.Fix.At.After(now) {
 		l.Fix.At = now
 	}
+	fixedAt := time.Now().Add(l.Fix.At.Sub(now))
 	l.Fix.Holds = max(fixHolds, 2*interval)
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	t := ts.trackOf(id)
-	if !l.Fix.At.After(t.newest) && !t.newest.After(now) { // unless the node's clock was set back
+	if last := t.lastFix(ts.now()); last != nil && !l.Fix.At.After(last.Fix.At) {
 		return nil
 	}
 	if t.waiting != nil && t.waiting.Stop() {
@@ -148,7 +157,8 @@ func (ts *trackers) report(id string, user identity.UserID, l chat.Location, sen
 	} else if err := send(l); err != nil {
 		return err
 	}
-	t.newest, t.next = l.Fix.At, time.Now().Add(wait+interval)
+	t.next = time.Now().Add(wait + interval)
+	t.fixedAt = fixedAt
 	t.last = &l
 	return nil
 }
@@ -157,7 +167,34 @@ func (ts *trackers) report(id string, user identity.UserID, l chat.Location, sen
 func (ts *trackers) last(id string) *chat.Location {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	return ts.trackOf(id).last
+	return ts.trackOf(id).lastFix(ts.now())
+}
+
+// lastFix returns last, redated if the node's clock was set back, so that it blocks no later fix.
+// A step forward may be a suspension, by which the fix has really aged.
+func (t *track) lastFix(now time.Time) *chat.Location {
+	if t.last == nil {
+		return nil
+	}
+	step := (now.Sub(t.last.Fix.At) - time.Since(t.fixedAt)).Round(time.Second)
+	l, fix := *t.last, *t.last.Fix
+	fix.At = fix.At.Add(min(0, step))
+	l.Fix = &fix
+	return &l
+}
+
+// observe reads a phone's clock from the date of a routine report.
+func (ts *trackers) observe(id string, date time.Time) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.trackOf(id).clock.Observe(date)
+}
+
+// inNodeTime converts the date of a fix from the phone's clock.
+func (ts *trackers) inNodeTime(id string, date time.Time) time.Time {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return date.Add(ts.trackOf(id).clock.Skew(date, ts.now()))
 }
 
 func (ts *trackers) trackOf(id string) *track {
@@ -167,7 +204,7 @@ func (ts *trackers) trackOf(id string) *track {
 				delete(ts.tracks, old)
 			}
 		}
-		ts.tracks[id] = &track{}
+		ts.tracks[id] = &track{next: time.Now()}
 	}
 	return ts.tracks[id]
 }
