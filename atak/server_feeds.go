@@ -129,6 +129,9 @@ func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
 	return &feedGroup{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
 }
 
+// Now gives the feeds the node's time.
+func (g *gates) Now() time.Time { return g.env.cfg.Now() }
+
 // Devices implements feed.Node. It maps the uid of each connected device to its user's uid.
 func (g *gates) Devices() map[string]string {
 	users := map[string]string{}

@@ -191,3 +191,11 @@ func every(ctx context.Context, period time.Duration, task func()) {
 		}
 	}
 }
+
+// now returns the node's time, which is the system's unless the Node has a method Now.
+func (f *Feed) now() time.Time {
+	if clock, ok := f.Node.(interface{ Now() time.Time }); ok {
+		return clock.Now()
+	}
+	return time.Now()
+}

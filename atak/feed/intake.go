@@ -44,13 +44,15 @@ type intake struct {
 	// group.
 	localLane, meshLane, chatLane *lane
 
-	mu   sync.Mutex
-	last memory[digest, digest] // the last version of each uid
+	mu     sync.Mutex
+	last   memory[digest, digest]             // the last version of each uid
+	clocks memory[digest, stream.SenderClock] // by the uid of a track
 }
 
 func (f *Feed) newIntake(g Group) *intake {
 	in := &intake{Feed: f, group: g, localLane: newLane(time.Second/time.Duration(f.Rate), f.Rate), chatLane: newLane(chatInterval, chatBurst)}
 	in.last.lifetime = memoryTime
+	in.clocks.lifetime = memoryTime
 	if f.Mesh > 0 {
 		in.meshLane = newLane(time.Minute/time.Duration(f.Mesh), min(f.Mesh, meshBurst))
 		in.meshLane.ended = func(j job) bool { // a position that has gone stale while it waited is not worth airtime
@@ -79,7 +81,7 @@ func (in *intake) run(ctx context.Context) {
 			}
 		})
 	}
-	serve(in.localLane, func(j job) error { return in.group.Show(ctx, j.Event) })
+	serve(in.localLane, func(j job) error { return in.group.Show(ctx, j.Shifted(j.skew)) })
 	serve(in.chatLane, func(j job) error {
 		if j.Type == chatType {
 			once := sha256.Sum256([]byte(in.Group + "\x00" + j.UID))
@@ -92,7 +94,7 @@ func (in *intake) run(ctx context.Context) {
 			if span := min(max(leastSpan, 2*in.meshLane.round()), maxMeshSpan); j.Span() < span { // the event must stay valid until the next one of its uid is sent
 				j.Stale = j.Start.Add(span)
 			}
-			return in.group.Share(ctx, j.Event)
+			return in.group.Share(ctx, j.Shifted(j.skew))
 		})
 	}
 	lanes.Wait()
@@ -164,6 +166,12 @@ func (in *intake) admit(j *job) bool {
 		defer in.mu.Unlock()
 		last, _ := in.last.get(thing)
 		in.last.set(thing, version)
+		if stream.IsPosition(&j.Event) { // the event keeps its date, by which all nodes recognise it
+			clock, _ := in.clocks.get(thing)
+			clock.Observe(j.Time)
+			in.clocks.set(thing, clock)
+			j.skew = clock.Skew(j.Time, in.now())
+		}
 		return last != version
 	}
 	return false

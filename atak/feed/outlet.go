@@ -95,7 +95,6 @@ func (o *outlet) prepareExport(w Word) (job, bool) {
 	defer o.mu.Unlock()
 	delete(o.alerts, j.UID)
 	if isAlert(&j.Event) && j.Type != cancelType && len(o.alerts) < MaxTracks {
-		j.came = time.Now()
 		o.alerts[j.UID] = j
 		o.raised.Notify()
 	}
@@ -109,7 +108,7 @@ func (o *outlet) activeAlerts() (out []job) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, j := range o.alerts {
-		now := j.Time.Add(time.Since(j.came)).Truncate(time.Millisecond) // by the node's clock, which dated the alert
+		now := o.now().UTC().Truncate(time.Millisecond)
 		j.Time = now
 		j.Start = now
 		j.Stale = now.Add(3 * repeatTime)

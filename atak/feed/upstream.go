@@ -17,6 +17,7 @@ import (
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/hq"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 	"outrider/mesh/egress"
@@ -66,6 +67,7 @@ func (o *outlet) connect(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	context.AfterFunc(ctx, func() { conn.Close() })
+	var clock hq.ServerClock
 	var writing sync.Mutex
 	write := func(e cot.Event) bool {
 		writing.Lock()
@@ -101,13 +103,14 @@ func (o *outlet) connect(ctx context.Context) error {
 		})
 		workers.Go(func() {
 			o.out.run(ctx, func(j job) {
-				if ctx.Err() != nil || o.mayExport(context.WithoutCancel(ctx), j) && !write(j.Event) {
+				if ctx.Err() != nil || o.mayExport(context.WithoutCancel(ctx), j) && !write(j.Shifted(clock.Lead(o.now()))) {
 					o.queue(j) // for the next connection
 				}
 			})
 		})
 	})
 	err = o.events(stream.Patient(conn, silentTime), nil, func(j job) {
+		clock.Observe(&j.Event)
 		accepted()
 		o.fromServer(ctx, j)
 	})

@@ -27,14 +27,14 @@ type link struct {
 	close context.CancelFunc
 	wake  func()       // called for the first two pongs, and at the end
 	pongs atomic.Int64 // the first shows that the server has the member's announcement
-	clock atomic.Int64 // the server's time in the last pong, in Unix milliseconds
+	clock ServerClock
 	ended atomic.Bool
 	ahead func() time.Duration // Host.ClockAhead
 
 	caughtUp bool // the events from before this connection are handled; only the loop uses it
 }
 
-func (l *link) serverTime() time.Time { return time.UnixMilli(l.clock.Load()) }
+func (l *link) serverTime() time.Time { return l.clock.lastPong() }
 
 // send queues an event, and reports whether there was space.
 func (l *link) send(e cot.Event) bool {
@@ -76,7 +76,7 @@ func (l *link) run(ctx context.Context, c Config, hello cot.Event, hear func(cot
 		switch e, _, err := stream.Parse(m); {
 		case err != nil, c.IsTagged(&e), stream.IsPosition(&e): // the feed's own connection gets the broadcasts too
 		case e.Type == stream.TypePong:
-			l.clock.Store(e.Time.UnixMilli())
+			l.clock.Observe(&e)
 			l.pongs.Add(1)
 			if l.pongs.Load() <= 2 {
 				l.wake()
@@ -91,7 +91,8 @@ func (l *link) write(ctx context.Context, conn net.Conn, e cot.Event, tag func(c
 	ping := time.NewTimer(0)
 	defer ping.Stop()
 	for conn.SetWriteDeadline(time.Now().Add(silentTime)) == nil {
-		e = tag(e.Shifted(l.ahead()))
+		ahead := l.ahead()
+		e = tag(e.Shifted(ahead + l.clock.Lead(time.Now().Add(ahead))))
 		if _, err := conn.Write(tak.AppendDocument(nil, e.XML())); err != nil {
 			return
 		}

@@ -150,7 +150,11 @@ func (ms *members) sendContacts(ctx context.Context, m *member, labels []string,
 // moved records a position, unless the member has not had the notice yet.
 func (ms *members) moved(ctx context.Context, track cot.Event) {
 	m := ms.byUID[track.UID]
-	if m == nil || !track.Time.After(m.track.Time) {
+	if m == nil {
+		return
+	}
+	clockSetBack := time.Until(m.track.Time) > presenceInterval
+	if !track.Time.After(m.track.Time) && !clockSetBack {
 		return
 	}
 	m.heard = time.Now()
