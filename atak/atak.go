@@ -259,6 +259,10 @@ type Config struct {
 	// If Now may be provisional, ErasureTime is the time by which stored data expires, and SystemTime
 	// is that of files' modification dates. Both default to Now.
 	ErasureTime, SystemTime func() time.Time
+
+	// ClientTime is called with the time of a user's client when that is first read, when it has
+	// been set, and hourly. It may be nil.
+	ClientTime func(PersonID, time.Time)
 }
 
 func (c *Config) aligned(period time.Duration) time.Duration {

@@ -180,6 +180,10 @@ func (c *client) read(ctx context.Context, h clientHandler) {
 			if corrected {
 				h.refresh(ctx, c)
 			}
+			// This comes last, because it may step the clock by which local is dated.
+			if now, due := c.clock.takeReport(); due && c.env.cfg.ClientTime != nil {
+				c.env.cfg.ClientTime(c.self.ID, now)
+			}
 		}
 	}
 }

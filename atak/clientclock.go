@@ -15,15 +15,18 @@ const (
 	// setBackAfter is how long a client's events must lag before its clock counts as set back.
 	// Events that were only held up arrive in a burst.
 	setBackAfter = 5 * time.Second
+	// reportEvery is how often Config.ClientTime gets an unchanged clock.
+	reportEvery = time.Hour
 )
 
 // A clientClock follows the clock of a TAK client, which dates its events and judges the node's
 // by it. The zero value assumes the node's clock. It is safe for concurrent use.
 type clientClock struct {
-	mu      sync.Mutex
-	reading time.Time // of the client's clock
-	readAt  time.Time // monotonic, so that a step of the node's clock does not matter
-	lagging time.Time // monotonic: since when the client's events are behind; zero if they are not
+	mu       sync.Mutex
+	reading  time.Time // of the client's clock
+	readAt   time.Time // monotonic, so that a step of the node's clock does not matter
+	lagging  time.Time // monotonic: since when the client's events are behind; zero if they are not
+	reported time.Time // monotonic; zero if the clock has been set since
 }
 
 // observe reads the clock from an event, if it is of a kind that clients date as they send it.
@@ -41,9 +44,23 @@ func (cc *clientClock) observe(e *cot.Event) {
 			return
 		}
 	}
+	if cc.now().Sub(e.Time).Abs() >= minClientSkew {
+		cc.reported = time.Time{}
+	}
 	cc.reading = e.Time
 	cc.readAt = time.Now()
 	cc.lagging = time.Time{}
+}
+
+// takeReport returns the client's time if a call of Config.ClientTime is due.
+func (cc *clientClock) takeReport() (now time.Time, due bool) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	if cc.readAt.IsZero() || time.Since(cc.reported) < reportEvery {
+		return time.Time{}, false
+	}
+	cc.reported = time.Now()
+	return cc.now(), true
 }
 
 // now returns the client's time. The caller holds mu.

@@ -7,6 +7,7 @@ import (
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
+	"outrider/atak/internal/cursor"
 	"outrider/atak/object"
 	"outrider/atak/stream"
 )
@@ -63,5 +64,69 @@ func TestALateTextBeginsWithItsAge(t *testing.T) {
 	e := env.chat(Message{Text: "move", AgeNote: "written 7 min ago"}, direct("a", "a"))
 	if got, want := e.Find("remarks").Text, "[written 7 min ago] move"; got != want {
 		t.Errorf("text = %q, want %q", got, want)
+	}
+}
+
+func TestAClientsTimeIsReportedWhenItIsNew(t *testing.T) {
+	n := world(t, "alpha")[0]
+	reports := make(chan time.Duration, 8)
+	n.stop()
+	n.cfg.ClientTime = func(_ PersonID, now time.Time) { reports <- time.Until(now).Round(time.Hour) }
+	n.start()
+	cert, _ := n.enrol()
+	d := n.connect("ANDROID-aa", "alpha", cert)
+	for _, ahead := range []time.Duration{time.Hour, time.Hour, 9 * time.Hour} {
+		d.send(made(d.uid+"-ping", stream.TypePing, "m-g", time.Minute).Shifted(ahead))
+	}
+	for _, want := range []time.Duration{time.Hour, 9 * time.Hour} {
+		select {
+		case got := <-reports:
+			if got != want {
+				t.Errorf("reported %v ahead, want %v", got, want)
+			}
+		case <-time.After(patience):
+			t.Fatalf("no report, want %v ahead", want)
+		}
+	}
+}
+
+func TestAStepOfTheShownTimeErasesNothing(t *testing.T) {
+	stepped := func() time.Time { return time.Now().AddDate(0, 6, 0) }
+	for name, c := range map[string]struct {
+		erasure func() time.Time
+		kept    bool
+	}{"provisional time": {time.Now, true}, "the only time": {nil, false}} {
+		t.Run(name, func(t *testing.T) {
+			n := world(t, "alpha")[0]
+			keys, err := n.srv.openSpool(n.user)
+			if err != nil {
+				t.Fatal(err)
+			}
+			cursors := func() *cursor.Store { return openRegistry(n.srv.cfg, "id-other", keys).store }
+			if err := cursors().Set("device", "message", "sent"); err != nil {
+				t.Fatal(err)
+			}
+			cert, _ := n.enrol()
+			data, hash := zipped(t, "x")
+			body, kind := form(t, "assetfile", data)
+			if code, answer, _ := n.http(cert, "POST", "/Marti/sync/missionupload?hash="+hash+"&filename=ao.zip", kind, body); code != 200 {
+				t.Fatalf("upload: %d %s, want 200", code, answer)
+			}
+			n.stop()
+			n.cfg.Now = stepped
+			n.cfg.ErasureTime = c.erasure
+			n.cfg.SystemTime = c.erasure
+			n.start()
+			n.stop() // waits for the sweep
+			n.start()
+			if code, _, _ := n.http(cert, "GET", "/Marti/sync/content?hash="+hash, "", nil); (code == 200) != c.kept {
+				t.Errorf("download: %d, want kept = %v", code, c.kept)
+			}
+			store := cursors()
+			store.Prune("device")
+			if got := store.Get("device", "message"); (got != "") != c.kept {
+				t.Errorf("cursor = %q, want kept = %v", got, c.kept)
+			}
+		})
 	}
 }

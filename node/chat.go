@@ -1,12 +1,15 @@
 package node
 
 import (
+	"time"
+
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/node/archive"
 	"outrider/node/calls"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/admin/panel"
 	"outrider/node/internal/directory"
 	"outrider/node/internal/messaging/pocket"
 	"outrider/node/internal/monitor"
@@ -76,6 +79,11 @@ func (n *member) takDeps() tak.Deps {
 		Networks: tak.Networks(n.cfg, n.reach.Links), Options: n.guard.Rules, Maps: maps.In(n.home.Path("maps")), Expiry: n.expiry, Issued: n.credentialIssued,
 		Clear:   func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
 		Changed: n.conditions.Next, GraceEnds: n.guard.GraceEnds,
+		PhoneTime: func(user identity.UserID, now time.Time) {
+			if panel.CheckPhoneTime(now, false) == nil {
+				n.netTime.Phone(user, now)
+			}
+		},
 	}
 }
 

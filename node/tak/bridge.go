@@ -76,6 +76,8 @@ type Deps struct {
 
 	// CredentialTime judges certificates and expires stored data, if Now may be provisional. It may be nil.
 	CredentialTime func() time.Time
+	// PhoneTime is called with the time of a member's TAK client. It may be nil.
+	PhoneTime func(identity.UserID, time.Time)
 }
 
 func (d Deps) credentialTime() time.Time {
@@ -140,11 +142,19 @@ func New(d Deps) (*Bridge, error) {
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
 		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now, Listen: d.Listen,
 		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask, Align: sleep.Aligned, Changed: d.Changed,
-		ErasureTime: d.credentialTime, SystemTime: time.Now,
+		ErasureTime: d.credentialTime, SystemTime: time.Now, ClientTime: b.clientTime,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.bridge.Store(b)
 	return b, nil
+}
+
+// clientTime passes on the time of a client, unless it is a guest's.
+func (b *Bridge) clientTime(of atak.PersonID, now time.Time) {
+	user, err := identity.ParseUserID(string(of))
+	if err == nil && b.node.PhoneTime != nil && !b.isGuest(user) {
+		b.node.PhoneTime(user, now)
+	}
 }
 
 // openCA opens the bridge's CA. The node keeps backup copies of its files.

@@ -3,6 +3,7 @@ package tak
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"outrider/atak"
 	"outrider/mesh/identity"
@@ -76,5 +77,17 @@ func TestExpiredGuestLosesTAKAccess(t *testing.T) {
 	b := &Bridge{node: Deps{Roster: standings{users: map[identity.UserID]roster.User{guest.ID: {Roles: identity.RoleGuest, Ended: true}, member: {Ended: true}}}}}
 	if b.inGoodStanding(guest.ID) || !b.inGoodStanding(member) {
 		t.Error("of two expired users, only the member should be served")
+	}
+}
+
+func TestOnlyAMembersClientTellsTheTime(t *testing.T) {
+	all := standings{users: map[identity.UserID]roster.User{guest.ID: {Roles: identity.RoleGuest}}}
+	for user, want := range map[identity.UserID]bool{guest.ID: false, {2}: true} {
+		told := false
+		b := &Bridge{node: Deps{Roster: all, PhoneTime: func(identity.UserID, time.Time) { told = true }}}
+		b.clientTime(atak.PersonID(user.String()), time.Now())
+		if told != want {
+			t.Errorf("user %v: told = %v, want %v", user, told, want)
+		}
 	}
 }
