@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"math"
 	"time"
 
 	"outrider/mesh/envelope"
@@ -46,7 +45,7 @@ func (p *Presence) read(name string) time.Time {
 // note takes the evidence in a message that has travelled for age. Positions, items and plain
 // delivery receipts are none, because a node sends them with nobody near it.
 func (p *Presence) note(o *Opening, m *envelope.Opened, age time.Duration) {
-	ms := min(int64(min(m.Inner.Written(), math.MaxInt64)), p.NowMS()-age.Milliseconds()) // when in doubt, the earlier
+	ms := p.NowMS() - age.Milliseconds()
 	switch m.Inner.Type {
 	case content.TypeText, content.TypeFile, content.TypeEdit, content.TypeReaction, content.TypeAck:
 	case content.TypeReceipt, content.TypeRead, content.TypeComplete, content.TypeTally:

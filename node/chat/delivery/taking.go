@@ -69,7 +69,7 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 	ib.epochs.NoteHome(o.T, m.Device, ev.From)
 	age, _ := ib.stamps.Lifespan(m.Inner, b)
 	if !ib.oldKeys.oldKey(m) {
-		ib.presence.note(o, m, max(age, 0))
+		ib.presence.note(o, m, max(age, ib.stamps.Passed(m.Inner))) // when in doubt, the earlier
 	}
 	if visible && !o.unverified {
 		ib.replyKeys.Offer(o.T, m.Epoch, m.Device, epochs.OffersForMessage)

@@ -204,3 +204,20 @@ func TestM19LastSeen(t *testing.T) {
 		want("after a week", time.Time{})
 	})
 }
+
+func TestLastSeenIgnoresAnUntrustedClock(t *testing.T) {
+	inSquad(t, 2, func(t *testing.T, q *squad) {
+		a, b := q.one("A"), q.one("B")
+		q.direct("anybody there?", bundle.Routine)
+		const ahead = 3 * time.Hour
+		a.node.change(func() { a.node.skew = ahead })
+		b.node.change(func() { b.node.untrusted = true })
+		q.says("B", "here")
+		q.settle()
+		people := must(a.session().People(t.Context()))
+		got := people[slices.IndexFunc(people, func(p chat.Person) bool { return p.ID == b.user.id })].LastSeen
+		if want := time.Now().Add(ahead); got.Sub(want).Abs() > time.Minute {
+			t.Errorf("last seen %v, want %v", got, want)
+		}
+	})
+}
