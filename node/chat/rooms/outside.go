@@ -112,11 +112,16 @@ func (rs *Rooms) queueFullExitNotice(r *replica, u identity.UserID, lostKeys boo
 	rs.changed = true // so that Look sends it now
 }
 
+// maxCrossingAge limits the age that crossedNotice takes from a message's date. Otherwise an
+// author whose clock is months behind would get no reminder for months.
+const maxCrossingAge = time.Hour
+
 // crossedNotice reports whether, on a slow channel, m was written while the exit notice may
 // still have been in transit to m's author. No reminder is sent then, because each reminder
 // costs the airtime of an encrypted epoch key and of the room's history.
 func (rs *Rooms) crossedNotice(m *envelope.Opened, exit heldOp) bool {
 	age := max(0, rs.NowMS()-int64(min(m.Inner.Written(), 1<<62))) / 1000
+	age = min(age, int64(maxCrossingAge/time.Second))
 	return rs.Cfg.OnThinChannel() && rs.Elapsed()-age-exit.learnt < int64(firstAskDelay/time.Second)
 }
 
