@@ -169,7 +169,7 @@ func (a accountRoutes) newCode(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	httpd.WriteJSON(w, http.StatusCreated, wire.Code{Code: c.Code, Name: c.Name, NewKey: c.NewKey, Expires: wire.At(c.Expires), URL: c.URL, LocalURL: c.LocalURL})
+	httpd.WriteJSON(w, http.StatusCreated, wire.Code{Code: c.Code, Name: c.Name, NewKey: c.NewKey, Expires: wire.At(r.Offset().Shown(c.Expires)), URL: c.URL, LocalURL: c.LocalURL})
 	return nil
 }
 
@@ -187,7 +187,7 @@ func (a accountRoutes) checkCode(w http.ResponseWriter, r *httpd.Request) error 
 	if err != nil {
 		return err
 	}
-	httpd.WriteJSON(w, http.StatusOK, wire.CodeInfo{Name: c.Name, Network: c.NetworkName, NewKey: c.NewKey, Expires: wire.At(c.Expires), Words: c.Words})
+	httpd.WriteJSON(w, http.StatusOK, wire.CodeInfo{Name: c.Name, Network: c.NetworkName, NewKey: c.NewKey, Expires: wire.At(r.Offset().Shown(c.Expires)), Words: c.Words})
 	return nil
 }
 

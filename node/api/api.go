@@ -144,6 +144,9 @@ type Server struct {
 
 // New returns a server. It listens on what cfg names once Run is called.
 func New(cfg Config) *Server {
+	if cfg.Hub != nil && cfg.Date != nil {
+		cfg.Hub.date.Store(new(cfg.Date))
+	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}

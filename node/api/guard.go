@@ -31,7 +31,9 @@ func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer s.survive(w, r)
 		if s.cfg.Date != nil { // clients take the current time from it
-			w.Header().Set("Date", s.cfg.Date().UTC().Format(http.TimeFormat))
+			now := s.cfg.Date()
+			r = r.WithContext(httpd.WithOffset(r.Context(), httpd.OffsetOf(now)))
+			w.Header().Set("Date", now.UTC().Format(http.TimeFormat))
 		}
 		err := s.gate.Admit(r)
 		if err != nil && !listen.From(r).Operator {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"outrider/media"
 	"outrider/mesh/identity"
@@ -26,6 +28,8 @@ import (
 // Hub.Update to chat and Hub.Link to whoever watches links. Publishing never
 // blocks: a stream that is too slow loses its place and is told so.
 type Hub struct {
+	date atomic.Pointer[func() time.Time] // Config.Date, once there is a server
+
 	epoch string // distinguishes the ids of this run from those of earlier ones
 
 	mu    sync.Mutex
@@ -55,7 +59,7 @@ func (h *Hub) Update(user identity.UserID, u chat.Update) {
 	switch u.Kind {
 	case chat.UpdateBanner:
 		if u.Banner != nil {
-			h.all("banner", status.BannerView(*u.Banner))
+			h.all("banner", status.BannerView(*u.Banner, h.offset()))
 		}
 	case chat.UpdateContact:
 		h.one(user, "contact", struct{}{})
@@ -88,7 +92,14 @@ func rowOf(u chat.Update) (c wire.Changed) {
 }
 
 // Link publishes a change of a link.
-func (h *Hub) Link(l Link) { h.all("link", status.LinkView(l)) }
+func (h *Hub) Link(l Link) { h.all("link", status.LinkView(l, h.offset())) }
+
+func (h *Hub) offset() httpd.ClockOffset {
+	if date := h.date.Load(); date != nil {
+		return httpd.OffsetOf((*date)())
+	}
+	return 0
+}
 
 func (h *Hub) one(user identity.UserID, kind string, data any) {
 	h.about(user, identity.Conversation{}, kind, data)

@@ -54,7 +54,27 @@ func (m *Manager) List(ctx context.Context) wire.Nodes {
 	if all.Update != nil {
 		m.env.markHeld(all.Update, m.ledger.latest(note.Package))
 	}
+	if clock, ok := m.env.Clock.(interface{ Shown() time.Time }); ok {
+		shiftTimes(&all, clock.Shown().Sub(m.env.Clock.Now()).Round(time.Second))
+	}
 	return all
+}
+
+// shiftTimes converts the times whose age a reader sees to a clock that is ahead.
+func shiftTimes(all *wire.Nodes, ahead time.Duration) {
+	shift := func(t *wire.Time) {
+		if !t.IsZero() {
+			*t = wire.At(t.Add(ahead))
+		}
+	}
+	shift(&all.Asked)
+	for i := range all.Nodes {
+		n := &all.Nodes[i]
+		shift(&n.LastSeen)
+		if n.Report != nil {
+			shift(&n.Report.At)
+		}
+	}
 }
 
 // list builds the node list. ownReport is this node's current report. lastLinked has the time

@@ -191,12 +191,15 @@ func (n *Member) refused() []crowd.Report {
 	return append(n.Process.Refused(), n.Reach.Refused()...)
 }
 
-// Heard returns when each peer, and the core, was last heard.
+// Heard returns when each peer, and the core, was last heard, by Clock.Now.
 func (n *Member) Heard(ctx context.Context) map[identity.NodeID]time.Time {
 	heard := map[identity.NodeID]time.Time{}
 	for _, p := range n.Reach.Peers(ctx) {
-		if heard[p.ID] = p.LastHeard; p.Up {
+		switch {
+		case p.Up:
 			heard[p.ID] = n.Clock.Now()
+		case !p.LastHeard.IsZero():
+			heard[p.ID] = n.Clock.Now().Add(-time.Since(p.LastHeard))
 		}
 	}
 	if up, _ := n.Core.Standing(); up {

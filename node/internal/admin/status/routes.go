@@ -75,7 +75,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 	out := wire.Status{
 		Node: st.Node.String(), Name: st.Name, Version: st.Version, API: httpd.Version, UptimeS: int64(st.Uptime / time.Second),
 		Store:    wire.Store{Bundles: st.Bundles, Bytes: st.Bytes, LimitBytes: st.LimitBytes, Syncs: st.Syncs},
-		Contacts: st.Contacts, Banner: BannerView(banner), Links: linkViews(n.node.Links(r.Context())), Refused: refusedCounts(st.Refused),
+		Contacts: st.Contacts, Banner: BannerView(banner, r.Offset()), Links: linkViews(n.node.Links(r.Context()), r.Offset()), Refused: refusedCounts(st.Refused),
 	}
 	if !st.Network.IsZero() {
 		out.Network = &wire.NetworkName{ID: st.Network.String(), Name: st.NetworkName}
@@ -116,10 +116,10 @@ func hostedViews(hosted []chat.Hosted) []wire.Hosted {
 }
 
 // BannerView converts the connectivity banner to its API form.
-func BannerView(b chat.Banner) wire.Banner {
+func BannerView(b chat.Banner, offset httpd.ClockOffset) wire.Banner {
 	v := wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
 	if !b.Silence.Ends.IsZero() {
-		v.SilentUntil, v.SilentAll = time.Now().Add(time.Until(b.Silence.Ends)).UTC().Truncate(time.Second), b.Silence.All // recomputed from the time left, because the wall clock may have been set
+		v.SilentUntil, v.SilentAll = offset.Shown(b.Silence.Ends).UTC().Truncate(time.Second), b.Silence.All
 	}
 	return v
 }
@@ -138,7 +138,7 @@ func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {
 	out := wire.Peers{Peers: []wire.Peer{}, Refused: offenders(n.node.Status(r.Context()).Refused)}
 	for _, p := range n.node.Peers(r.Context()) {
 		out.Peers = append(out.Peers, wire.Peer{
-			ID: p.ID.String(), Name: p.Name, Addrs: httpd.OrEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, Radio: p.Radio, LastHeard: wire.AtOrNull(p.LastHeard),
+			ID: p.ID.String(), Name: p.Name, Addrs: httpd.OrEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, Radio: p.Radio, LastHeard: wire.AtOrNull(r.Offset().Shown(p.LastHeard)),
 		})
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)
@@ -146,23 +146,23 @@ func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (n nodeRoutes) links(w http.ResponseWriter, r *httpd.Request) error {
-	httpd.WriteJSON(w, http.StatusOK, wire.Links{Links: linkViews(n.node.Links(r.Context()))})
+	httpd.WriteJSON(w, http.StatusOK, wire.Links{Links: linkViews(n.node.Links(r.Context()), r.Offset())})
 	return nil
 }
 
-func linkViews(ls []Link) []wire.Link {
+func linkViews(ls []Link, offset httpd.ClockOffset) []wire.Link {
 	out := make([]wire.Link, len(ls))
 	for i, l := range ls {
-		out[i] = LinkView(l)
+		out[i] = LinkView(l, offset)
 	}
 	return out
 }
 
 // LinkView converts a link to its API form.
-func LinkView(l Link) wire.Link {
+func LinkView(l Link, offset httpd.ClockOffset) wire.Link {
 	return wire.Link{
-		Node: l.Peer.String(), Name: l.Name, Addr: l.Addr, Class: l.Class, Up: l.Up, Since: wire.AtOrNull(l.Since),
-		TxBytes: l.TxBytes, RxBytes: l.RxBytes, LastHeard: wire.AtOrNull(l.LastHeard), Blocked: l.Blocked,
+		Node: l.Peer.String(), Name: l.Name, Addr: l.Addr, Class: l.Class, Up: l.Up, Since: wire.AtOrNull(offset.Shown(l.Since)),
+		TxBytes: l.TxBytes, RxBytes: l.RxBytes, LastHeard: wire.AtOrNull(offset.Shown(l.LastHeard)), Blocked: l.Blocked,
 	}
 }
 

@@ -37,7 +37,7 @@ NODE is a name from the list, or the first 8 characters of an id.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var all wire.Nodes
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/nodes", nil, &all, func() {
-				a.Table(tell.Nodes(all, time.Now()))
+				a.Table(tell.Nodes(all, a.NodeNow()))
 				if all.Asked.IsZero() && len(all.Nodes) > 1 {
 					a.Next("outrider node ask")
 				}
@@ -91,7 +91,7 @@ func showNode(ctx context.Context, a *cli.App, nameOrID string) error {
 		case a.JSON:
 			err = a.Emit(n)
 		default:
-			for _, line := range tell.Node(n, time.Now()) {
+			for _, line := range tell.Node(n, a.NodeNow()) {
 				a.Printf("%s\n", cli.Clean(line))
 			}
 			err = a.WriteErr
@@ -153,7 +153,7 @@ the mesh and on USB drives. No node installs it until an admin runs
 					a.Printf("releases must be signed with the key %s\n", cli.Clean(all.ReleaseKey))
 				}
 				if all.Update != nil {
-					a.Table(tell.Progress(all, time.Now()))
+					a.Table(tell.Progress(all, a.NodeNow()))
 				}
 			})
 		},

@@ -40,7 +40,7 @@ Users whose key has changed are listed below, with the command to verify it.`,
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/users", nil, &out, func() {
 				rows := [][]string{}
 				for _, p := range out.Users {
-					rows = append(rows, []string{p.Name, p.ID, whereText(p), keysText(p), strconv.Itoa(p.Devices), seenText(p)})
+					rows = append(rows, []string{p.Name, p.ID, whereText(p), keysText(p), strconv.Itoa(p.Devices), seenText(p, a.NodeNow())})
 				}
 				a.TableOr("nobody known yet", []string{"NAME", "ID", "WHERE", "KEYS", "DEVICES", "LAST SEEN"}, rows)
 				for _, p := range out.Users {
@@ -61,11 +61,11 @@ func whereText(p wire.User) string {
 	return "elsewhere"
 }
 
-func seenText(p wire.User) string {
+func seenText(p wire.User, now time.Time) string {
 	if p.LastSeen.IsZero() {
 		return "-"
 	}
-	return cli.Age(time.Since(p.LastSeen.Time)) + " ago"
+	return cli.Age(now.Sub(p.LastSeen.Time)) + " ago"
 }
 
 func keysText(p wire.User) string {
