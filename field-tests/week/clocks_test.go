@@ -11,13 +11,14 @@ const (
 // TestOneRightClock checks that the time reaches every node within a minute, over each kind of way.
 func TestOneRightClock(t *testing.T) {
 	playScripts(t, map[string]string{
-		"LAN":            afterAWeekend + "clockis C unconfirmed 0s; meet A - 0s; ontime A 60s 0s; clockis C provisional 0s; phone D 0s 30s; clockis C confirmed 0s; clockis D confirmed 0s",
+		"LAN":            afterAWeekend + "clockis C unconfirmed 0s; meet A - 0s; ontime A 60s 0s; clockis C provisional 0s; phone D 0s 60s; clockis C confirmed 0s; clockis D confirmed 0s",
 		"9.6 kb/s links": "rate A 9600 0s; " + afterAWeekend + "link A BCD 0s; ontime A 60s 0s",
 		"channel":        afterAWeekend + "channel A BCD 0s; ontime A 60s 0s",
 		"packet radio":   boards + "packet A BCD 2m; skip A 60h 0s; ontime A 60s 0s",
 		"core":           afterAWeekend + "split C D 0s; core A BC 0s; ontime A 60s 60s; clockis C confirmed 0s",
 		"a phone":        "nobattery A BCD 0s; skip A 60h 30s; phone C 0s 0s; ontime A 60s 0s; clockis A provisional 0s",
 		"an operator":    "preset A opsec 0s; nobattery A BCD 0s; skip A 10h 30s; setclock A - 0s; ontime A 60s 0s",
+		"downtime":       "ntp A A 0s; nobattery B CD 60s; skip A 60h 60s; downtime C uncounted 0s; phone D 0s 60s; downtime C counted 0s",
 		"a vehicle":      afterAWeekend + "split A B 60s; off A - 15m; meet A - 0s; ontime A 60s 0s",
 	})
 }
@@ -27,7 +28,7 @@ func TestOneRightClock(t *testing.T) {
 func TestOneWrongClock(t *testing.T) {
 	const waitingMail = "ntp A A 0s; nobattery B CD 30s; logout D - 0s; send B D 5s; "
 	playScripts(t, map[string]string{
-		"phones alone":   waitingMail + "off A - 0s; skip A 8h 20s; phone B 300d 0s; phone C 300d 60s; clockis D provisional 0s; send C D 5s; login D - 0s; expect A 60s 0s",
+		"phones alone":   waitingMail + "off A - 0s; skip A 8h 20s; phone B 300d 0s; phone C 300d 60s; clockis D provisional 0s; downtime D uncounted 0s; send C D 5s; login D - 0s; expect A 60s 0s",
 		"a phone":        waitingMail + "skip A 8h 20s; phone C 300d 60s; ontime A - 0s; disagrees C phone 0s; phone C 0s 5s; disagrees C - 0s",
 		"a member's NTP": waitingMail + "skip A 8h 20s; forge C 40d 60s; ontime A - 0s; disagrees A ntp 0s; disagrees C ntp 0s",
 		"an admin's NTP": waitingMail + "skip A 8h 20s; forge A 40d 60s; ontime A - 0s; disagrees A ntp 0s",

@@ -24,6 +24,7 @@ func init() {
 	checks := map[string]operation{
 		"ontime":    deadline("the time", (*model).wrongTimes),
 		"clockis":   (*model).checkClockState,
+		"downtime":  (*model).checkDowntime,
 		"disagrees": (*model).checkDisagreement,
 	}
 	maps.Copy(checkOperations, checks)
@@ -118,6 +119,20 @@ func (m *model) checkClockState(u *user, want string) error {
 	}
 	if got != want {
 		m.fail("wrong time: the time of %s is %s, want %s", u.name, got, want)
+	}
+	return nil
+}
+
+// checkDowntime demands that a node's last time switched off is "counted" or "uncounted".
+func (m *model) checkDowntime(u *user, want string) error {
+	var status wire.Status
+	m.must(u.operate("GET /v1/status", nil, &status))
+	got := "counted"
+	if slices.ContainsFunc(status.Warnings, func(w wire.Warning) bool { return w.Code == "age_uncertain" }) {
+		got = "uncounted"
+	}
+	if got != want {
+		m.fail("wrong time: the downtime of %s is %s, want %s", u.name, got, want)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -215,7 +216,7 @@ func (w *takWeek) pass(span time.Duration) {
 func (w *takWeek) handle(d *takDevice, e takclient.Received) {
 	switch e.Type {
 	case "b-t-f":
-		text := e.Find("remarks").Text
+		text := lateMark.ReplaceAllString(e.Find("remarks").Text, "")
 		if e.Find("link").Attr("uid") == "OUTRIDER.node" && (strings.HasPrefix(text, "Your file “") || strings.HasPrefix(text, "In “")) {
 			text += e.UID
 			d.want[text] = 1
@@ -362,3 +363,6 @@ func (w *takWeek) compare() {
 	}
 	w.t.Logf("%d acts, %d deliveries, %d team packages", w.acts, total, w.teamPackages)
 }
+
+// lateMark is what the bridge puts before a text that a device gets late.
+var lateMark = regexp.MustCompile(`^\[written [^]]+ ago\] `)

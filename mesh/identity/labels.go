@@ -214,7 +214,7 @@ const (
 	LabelGatewayShare Label = "gateway-share" // SHA-256 prefix of a gateway and a tag
 )
 
-// The notes by which nodes tell each other the time (node/internal/timekeeper/nettime).
+// The notes by which nodes tell each other the time (node/internal/transport/nettime).
 const (
 	DomainTime Domain = "time-note" // by a node
 
