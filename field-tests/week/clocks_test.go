@@ -14,7 +14,7 @@ func TestOneRightClock(t *testing.T) {
 		"LAN":            afterAWeekend + "clockis C unconfirmed 0s; meet A - 0s; ontime A 60s 0s; clockis C provisional 0s; phone D 0s 60s; clockis C confirmed 0s; clockis D confirmed 0s",
 		"9.6 kb/s links": "rate A 9600 0s; " + afterAWeekend + "link A BCD 0s; ontime A 60s 0s",
 		"channel":        afterAWeekend + "channel A BCD 0s; ontime A 60s 0s",
-		"packet radio":   boards + "packet A BCD 2m; skip A 60h 0s; ontime A 60s 0s",
+		"packet radio":   boards + "packet A BCD 2m; skip A 60h 0s; contact A 4 0s; ontime A 60s 0s",
 		"core":           afterAWeekend + "split C D 0s; core A BC 0s; ontime A 60s 60s; clockis C confirmed 0s",
 		"a phone":        "nobattery A BCD 0s; skip A 60h 30s; phone C 0s 0s; ontime A 60s 0s; clockis A provisional 0s",
 		"an operator":    "preset A opsec 0s; nobattery A BCD 0s; skip A 10h 30s; setclock A - 0s; ontime A 60s 0s",

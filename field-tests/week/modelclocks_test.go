@@ -17,6 +17,7 @@ var clockOperations = map[string]operation{
 	"nobattery": wholeScript, // the clocks of the named nodes stop while they are off, and have no NTP
 	"phone":     (*model).reportPhoneTime,
 	"forge":     (*model).forgeNTP,
+	"contact":   (*model).awaitContacts,
 	"setclock":  (*model).setClockFromPhone,
 }
 
@@ -77,6 +78,21 @@ func (m *model) forgeNTP(u *user, offset string) error {
 func (m *model) setClockFromPhone(u *user, _ string) error {
 	m.must(u.ask("POST /v1/this-node/clock", object{"now": time.Now(), "password": userPassword}, nil))
 	u.setAt = m.now
+	return nil
+}
+
+// awaitContacts waits until a node is in contact with so many others. Packet radios take up to two
+// minutes for that after they are switched on.
+func (m *model) awaitContacts(u *user, number string) error {
+	lacking := func(*model) findings {
+		var status wire.Status
+		m.must(u.operate("GET /v1/status", nil, &status))
+		if fmt.Sprint(status.Contacts) == number {
+			return nil
+		}
+		return findings{fmt.Sprintf("late: %s has %d contacts, want %s", u.name, status.Contacts, number)}
+	}
+	m.await("contact", time.Now(), arrivalBound, lacking, func(time.Duration) time.Duration { return time.Second })
 	return nil
 }
 

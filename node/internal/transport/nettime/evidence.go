@@ -97,7 +97,7 @@ func (e *evidence) addNode(r reading) {
 	if r.source == sourceNone {
 		return
 	}
-	e.nodes = e.with(r)
+	e.nodes = e.with(r.narrowedBy(e.nodes[r.signer]))
 	e.verdict = e.ballot(e.nodes).decide()
 }
 

@@ -91,7 +91,8 @@ func (x *exchange) forgetNeighbours() {
 func (x *exchange) meet(neighbours []identity.NodeID, now time.Duration) {
 	r := x.evidence.statement()
 	corrected := r.local && r.source.primary() && !near(r.zero, x.stated.zero, goal)
-	if corrected || r.rank() > x.stated.rank() || !r.agrees(x.stated) {
+	improved := r.rank() > x.stated.rank() || (r.local && !x.stated.local) // an own source can second others
+	if corrected || improved || !r.agrees(x.stated) {
 		x.forgetNeighbours()
 	}
 	x.stated = r
@@ -114,10 +115,10 @@ func (x *exchange) meet(neighbours []identity.NodeID, now time.Duration) {
 // hear takes a note whose signer is a member.
 func (x *exchange) hear(h heardNote, now time.Duration) {
 	h.answerAt = never
-	r, uncertainty, fresh := x.measure(h, now)
+	r, fresh := x.measure(h, now)
 	if fresh {
 		x.evidence.addNode(r)
-		x.retryIfInexact(h, uncertainty, now)
+		x.retryIfInexact(h, now)
 	} else if r = h.readingAt(h.made); x.evidence.wouldMatter(r) || x.correctsLead(h, r) {
 		x.ask(h.id, now)
 	}
@@ -127,10 +128,10 @@ func (x *exchange) hear(h heardNote, now time.Duration) {
 	x.heard = append(x.heard[max(0, len(x.heard)+1-maxHeard):], h)
 }
 
-// measure returns the reading of a note that echoes one of this node, and its likely error. The
+// measure returns the reading of a note that echoes one of this node. The
 // note was signed between that one's making and now. The bundles' ages narrow this interval, and
 // false ages cannot move the result out of it.
-func (x *exchange) measure(h heardNote, now time.Duration) (r reading, uncertainty time.Duration, fresh bool) {
+func (x *exchange) measure(h heardNote, now time.Duration) (r reading, fresh bool) {
 	for _, e := range slices.Backward(h.Echoes) {
 		made, ok := x.sent[e.ID]
 		if !ok || now-made > 2*noteLife {
@@ -140,17 +141,18 @@ func (x *exchange) measure(h heardNote, now time.Duration) (r reading, uncertain
 		latest := min(max(h.made, made), now)
 		r = h.readingAt((earliest + latest) / 2)
 		r.slow = now-made > tolerance
-		return r, (latest - earliest).Abs() / 2, true
+		r.margin, r.measured = (latest-earliest).Abs()/2, now
+		return r, true
 	}
-	return r, 0, false
+	return r, false
 }
 
 // retryIfInexact asks again if the node follows a reading that a delay has spoilt.
-func (x *exchange) retryIfInexact(h heardNote, uncertainty, now time.Duration) {
+func (x *exchange) retryIfInexact(h heardNote, now time.Duration) {
 	lead := x.evidence.verdict.lead
 	switch {
 	case lead.signer != h.signer:
-	case uncertainty <= goal && !lead.slow:
+	case lead.margin <= goal-deadBand && !lead.slow:
 		x.retries = 0
 	case x.retries < maxRetries:
 		x.retries++
@@ -205,8 +207,9 @@ func (x *exchange) due(now time.Duration) (n note, ok bool) {
 	x.heard = slices.DeleteFunc(x.heard, func(h heardNote) bool { return now-h.made > noteLife })
 	r := x.evidence.statement()
 	greets := x.greetAt <= now && !x.inCirculation(r, now)
+	needsTime := !x.evidence.own.source.primary() && !x.evidence.hasAdopted()
 	n = noteOf(r, now)
-	n.Asks = x.refreshAt() <= now || (x.askAt <= now && x.stillInDoubt()) || (greets && !x.evidence.own.source.primary())
+	n.Asks = x.refreshAt() <= now || (x.askAt <= now && x.stillInDoubt()) || (greets && needsTime)
 	answers := false
 	for i := range x.heard {
 		h := &x.heard[i]

@@ -138,3 +138,19 @@ func TestFalseAgesStayWithinTheRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+// A radio's queue delays notes without ageing them: first the answer, then the question.
+func TestTwoDelayedExchangesGiveAnExactTime(t *testing.T) {
+	const delay = 20 * time.Second
+	m := newMember(at(0, sourceStopped, -day), rand.New(rand.NewPCG(1, 0)))
+	for i, signedAfter := range []time.Duration{0, delay} {
+		id, asked := noteID{byte(i)}, time.Duration(i)*time.Minute
+		m.made(id, asked)
+		n := noteOf(at(0, sourceNTP, 0), asked+signedAfter)
+		n.Echoes = []echo{{ID: id}}
+		m.hear(heardNote{note: n, signer: identity.NodeID{1}, made: asked + delay}, asked+delay)
+	}
+	if m.off() != 0 {
+		t.Errorf("off by %v, want 0", m.off())
+	}
+}

@@ -9,7 +9,7 @@ const (
 	tolerance = 2 * time.Minute
 	// deadBand is the largest error that is not corrected. Bundles count their age in seconds.
 	deadBand = 2 * time.Second
-	// goal is the error above which a measurement is repeated.
+	// goal is the largest error of the shown time that a node accepts without measuring again.
 	goal = 5 * time.Second
 	// maxLead is how far one ordinary member can move the shown time ahead: a year in storage.
 	maxLead = 400 * 24 * time.Hour
@@ -39,7 +39,7 @@ const (
 	// patience is how long a node waits for answers before it asks again, beside their spread.
 	patience = 8 * time.Second
 	// maxRetries bounds the repetitions of a measurement that missed the goal.
-	maxRetries = 2
+	maxRetries = 3
 	// maxHeard bounds the remembered notes of other nodes.
 	maxHeard = 256
 

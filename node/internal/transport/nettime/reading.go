@@ -65,6 +65,9 @@ type reading struct {
 	zero   time.Time       // the time at which this node's elapsed time was zero
 	taken  time.Duration   // the elapsed time at which the source itself was read
 
+	margin   time.Duration // how far zero may be off, by delays that the bundles' ages do not explain
+	measured time.Duration // the elapsed time at which the note arrived
+
 	local   bool // this node has read the source itself
 	relayed bool // the signer has it from another node
 	admin   bool // the signer is an admin's node
@@ -79,6 +82,20 @@ func (r reading) weight() int {
 		return weightAdmin
 	}
 	return sources[r.source].weight
+}
+
+// narrowedBy combines r with the signer's previous reading, if that is of the same clock and too
+// recent to have drifted. The time then lies where their margins overlap, so one quick question and
+// one quick answer give an exact result, even in different exchanges.
+func (r reading) narrowedBy(previous reading) reading {
+	apart := previous.zero.Sub(r.zero)
+	sameClock := previous.source == r.source && previous.origin == r.origin && !previous.slow
+	if !sameClock || r.measured-previous.measured > noteLife || apart.Abs() > r.margin+previous.margin {
+		return r
+	}
+	low, high := max(-r.margin, apart-previous.margin), min(r.margin, apart+previous.margin)
+	r.zero, r.margin = r.zero.Add((low+high)/2), (high-low)/2
+	return r
 }
 
 // A voter is one independent source. Readings with the same voter count once.
