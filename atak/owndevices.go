@@ -147,7 +147,7 @@ func (us *userSession) passLocal(device string, e cot.Event) error {
 	if stream.IsPosition(&e) { // the queue may drop a position, but not a marker
 		e.Detail = append(e.Detail, cot.E("archive"))
 	}
-	err := us.registry.putLocal(device, e, us.env.cfg.Now())
+	err := us.registry.putLocal(device, e, us.env.cfg.ErasureTime())
 	for _, c := range us.clients.all() {
 		if c.key() == device {
 			c.mail.local.Store(true)

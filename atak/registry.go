@@ -29,6 +29,8 @@ const (
 
 // A registry is what the bridge stores about the devices of one user.
 type registry struct {
+	erasureTime func() time.Time // Config.ErasureTime
+
 	store *cursor.Store
 	uids  *alias.UIDs
 	ids   alias.MessageIDs
@@ -48,7 +50,7 @@ type knownDevice struct {
 
 func openRegistry(cfg Config, user PersonID, keys cursor.Keys) *registry {
 	store := cursor.Open(filepath.Join(cfg.Dir, "cursors", string(user)), keys, cfg.ErasureTime, cfg.Room)
-	r := &registry{store: store, uids: alias.OpenUIDs(store, cfg.ErasureTime), ids: alias.MessageIDs{Store: store}, log: cfg.Log}
+	r := &registry{store: store, uids: alias.OpenUIDs(store, cfg.ErasureTime), ids: alias.MessageIDs{Store: store}, log: cfg.Log, erasureTime: cfg.ErasureTime}
 	if json.Unmarshal([]byte(store.Get(devicesTable, "list")), &r.devices) != nil {
 		r.devices = nil
 	}

@@ -250,7 +250,8 @@ func (c *Clock) reach(signed, now time.Time) time.Time {
 			signed = wall
 		}
 		c.floor.raise(signed, now, identity.KeyID{})
-		if signed.After(c.proven.on(now)) && !c.signs() { // else both may be one clock's word
+		corrected := c.isShifted(now) && !c.shiftByGPS                  // perhaps by the same admin
+		if signed.After(c.proven.on(now)) && !c.signs() && !corrected { // else both may be one clock's word
 			c.proven.raise(signed, now, identity.KeyID{})
 		}
 	}

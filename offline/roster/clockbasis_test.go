@@ -45,7 +45,9 @@ func TestAnAdoptedTimeStandsInForTheLocalClock(t *testing.T) {
 		t.Fatal("the network's time is not corroborated, want it to be")
 	}
 	b.c.Receive(nextYear)
-	if !b.c.Adopt(nextYear) || !b.c.Adopt(date) {
+	adopted := b.c.Adopt(nextYear)
+	b.hear(b.n.dated(nextYear))
+	if !adopted || !b.c.Adopt(date) {
 		t.Error("a wrong time is not taken back, want it corrected")
 	}
 	if b.c.Adopt(epoch.Add(-10 * time.Minute)) {
