@@ -12,6 +12,9 @@ const (
 	allSymbols  = 255
 	expressSize = 700
 	fairTurn    = 5 // every fifth frame serves the waiting classes in turn
+
+	// shortControl is the size of the certificates and prekeys of about two new devices.
+	shortControl = 10 << 10
 )
 
 // A job is an item that waits to be sent.
@@ -205,6 +208,9 @@ func (o *outbox) order(now Time, paced bool) []*job {
 	busy := o.busy(now)
 	o.frames++
 	if !paced || o.frames%fairTurn != 0 || busy&(1<<Urgent) != 0 || busy&(busy-1) == 0 {
+		if o.frames%2 == 0 {
+			return shortControlFirst(o.repetitionsLast())
+		}
 		return o.repetitionsLast()
 	}
 	for o.turn = (o.turn + 1) % Classes; busy&(busy-1)&(1<<o.turn) == 0; {
@@ -212,6 +218,22 @@ func (o *outbox) order(now Time, paced bool) []*job {
 	}
 	i := slices.IndexFunc(o.jobs, func(j *job) bool { return j.Queue == o.turn })
 	return slices.Concat(o.jobs[i:], o.jobs[:i])
+}
+
+// shortControlFirst moves a short queue of certificates and prekeys ahead of long mail, such as room
+// keys. Nobody can write to a new device without them, not even FLASH. A whole roster keeps its place.
+func shortControlFirst(jobs []*job) []*job {
+	from := sort.Search(len(jobs), func(i int) bool { return jobs[i].Queue >= Control })
+	to := sort.Search(len(jobs), func(i int) bool { return jobs[i].Queue > Control })
+	size := 0
+	for _, j := range jobs[from:to] {
+		size += int(j.Size)
+	}
+	long := slices.IndexFunc(jobs[:from], func(j *job) bool { return j.Queue == Mail && !j.express() })
+	if long < 0 || size == 0 || size > shortControl {
+		return jobs
+	}
+	return slices.Concat(jobs[:long], jobs[from:to], jobs[long:from], jobs[to:])
 }
 
 // repetitionsLast lists the jobs, with the repetitions of urgent ones behind those that have not been sent.
