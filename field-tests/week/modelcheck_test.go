@@ -25,7 +25,10 @@ func (m *model) remaining() []*user {
 
 // unsettled lists what can happen over the ways that work now, and has not.
 func (m *model) unsettled() findings {
-	f := append(m.lateMail(), m.unconfirmed()...)
+	f := m.lateMail()
+	if !m.uses(byPacket) { // there, receipts have packetReceiptBound
+		f = append(f, m.unconfirmed()...)
+	}
 	for _, l := range m.mail {
 		m.checkReason(&f, l)
 		m.checkRecall(&f, l)

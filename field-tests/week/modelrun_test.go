@@ -12,17 +12,22 @@ const (
 	arrivalBound = 21 * time.Minute
 	// flashBound is the same for FLASH, if it needs neither a packet radio nor a courier.
 	flashBound = time.Minute
+	// packetReceiptBound is how long a receipt may take on packet radios after its message arrived
+	// late. To keep its share of airtime, a node pauses up to 15 minutes between rounds of receipts.
+	packetReceiptBound = 16 * time.Minute
 )
+
+// uses tells whether any node is on a way.
+func (m *model) uses(w way) bool {
+	return slices.ContainsFunc(m.hosts, func(h *host) bool { return m.geo.accessOf(w, h) != absent })
+}
 
 // archiveBound allows for the pause between a node's lists of what it has sent, which is longer on radios.
 func (m *model) archiveBound() time.Duration {
-	used := func(w way) bool {
-		return slices.ContainsFunc(m.hosts, func(h *host) bool { return m.geo.accessOf(w, h) != absent })
-	}
 	switch {
-	case used(byPacket):
+	case m.uses(byPacket):
 		return arrivalBound + time.Hour
-	case used(byChannel):
+	case m.uses(byChannel):
 		return arrivalBound + 30*time.Minute
 	}
 	return arrivalBound
@@ -195,6 +200,7 @@ func (m *model) settle(stage string) {
 	m.await(stage+": FLASH", start, flashBound, (*model).lateFlash, wait)
 	m.await(stage+": the time", start, time.Minute, (*model).unsharedTime, wait)
 	m.await(stage+": mail", start, arrivalBound, (*model).unsettled, carry)
+	m.await(stage+": receipts", start, max(arrivalBound, time.Since(start)+packetReceiptBound), (*model).unconfirmed, carry)
 	m.await(stage+": the archive", start, m.archiveBound(), (*model).unarchived, carry)
 }
 
