@@ -53,6 +53,7 @@ type reach struct {
 	served    bool // to a client that has not confirmed it
 	burned    bool
 	marked    bool               // the sender has been asked
+	verified  bool               // the sender had verified the key for which it was encrypted, and that was replaced
 	agreed    identity.PublicKey // the key to which the sender has agreed, until it is encrypted for that
 
 	oldDevice bool // a device for which it was encrypted is still valid
@@ -72,6 +73,7 @@ func (ob *outbox) reachOf(r *history.Record, u identity.UserID, entries []histor
 		re.served = re.served || d.Served
 		re.burned = re.burned || r.BurnedOn(d.ID)
 		re.agreed = cmp.Or(re.agreed, d.AgreedKey)
+		re.verified = re.verified || d.WasVerified
 		re.marked = re.marked || d.AwaitsConsent
 		re.sameKey = re.sameKey || ob.epochs.Standing.WasUnder(d.ID, user.Key)
 		if slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID }) {
@@ -145,19 +147,20 @@ func (ob *outbox) mayRepeatState(r *history.Record, u identity.UserID, re reach)
 	if r.Item == nil && !r.Live() {
 		return false
 	}
-	// A new key gets saved files and the next position anyway. An item for a new member goes to the
-	// whole room, because leaving somebody out would cost each author an epoch.
-	forAll := r.Saved() || r.Live() || r.Partial()
-	return re.sameKey || (forAll && !ob.people.Outgrown(u))
+	getsItAnyway := r.Saved() && !ob.people.Outgrown(u) // from package drawer
+	return re.sameKey || getsItAnyway
 }
 
 // claimWithoutAsking judges a new device where the sender is not asked: the content has no entry
-// in a chat, or was never encrypted for the person.
+// in a chat, or was never encrypted for the person. Where a message would wait for consent, such
+// content is withheld. Verifying the new key releases the items that no device of the person has confirmed.
 func (ob *outbox) claimWithoutAsking(r *history.Record, u identity.UserID, re reach) claim {
-	// Like a new member, a new key gets the present value of what is still on its way.
-	stateUnderway := (r.Item != nil || r.Live()) && !re.stored
+	withheld := re.encrypted && !re.sameKey && ob.claimOfMessage(r, u, re).barred()
+	if withheld && r.Item != nil && !re.stored {
+		withheld = !r.Saved() && !ob.people.WithKey(chat.Person{ID: u}).Verified
+	}
 	switch {
-	case re.encrypted && !re.sameKey && !stateUnderway && ob.claimOfMessage(r, u, re).barred():
+	case withheld:
 		return claimDenied
 	case !ob.people.Outgrown(u):
 		return claimOwed
@@ -183,7 +186,7 @@ func (ob *outbox) claimOfMessage(r *history.Record, u identity.UserID, re reach)
 		return claimConsent
 	case re.sameKey:
 		return claimOwed
-	case mayHaveRead, re.served, ob.people.Outgrown(u), ob.Cfg.Policies.Policy(ob.User).Hardened:
+	case mayHaveRead, re.served, re.verified, ob.people.Outgrown(u), ob.Cfg.Policies.Policy(ob.User).Hardened:
 		return claimConsent
 	}
 	return claimNewKey

@@ -49,6 +49,14 @@ func (ix *unfetchedIndex) note(r *history.Record) {
 	}
 }
 
+// judgeAgain makes the next review follow a person who has another device, even if it did before.
+func (ix *unfetchedIndex) judgeAgain(u identity.UserID) {
+	for set := range ix.sets[u] {
+		ix.sets[u][set] = set
+		ix.changed = true
+	}
+}
+
 // nextDevices sends people's new devices the messages that never reached a client of theirs.
 type nextDevices struct {
 	history.Owner
@@ -151,6 +159,10 @@ func (nd *nextDevices) follow(ctx context.Context, r *history.Record) error {
 			owed = owed || nd.canReachNewDevice(u, entries[u])
 		case claimConsent:
 			marked = markForConsent(r, u) || marked
+		case claimDenied:
+			if err := nd.rememberVerified(ctx, r, u); err != nil {
+				return err
+			}
 		}
 	}
 	if owed && nd.epochs.Reachable(r.To()) {
@@ -164,6 +176,17 @@ func (nd *nextDevices) follow(ctx context.Context, r *history.Record) error {
 	nd.undelivered.reopen(t, r) // so that it is among the failures
 	t.Then(func() { nd.screens.Changed(r) })
 	return nd.hist.Commit(ctx, t)
+}
+
+// rememberVerified stores in r that a recipient's replaced key was verified. The contact no longer
+// says so once the user has dismissed the warning, and that is no consent.
+func (nd *nextDevices) rememberVerified(ctx context.Context, r *history.Record, u identity.UserID) error {
+	i := slices.IndexFunc(r.Devices, func(d history.DeviceRecord) bool { return !d.Own && recipientOf(r, d) == u })
+	if i < 0 || r.Devices[i].WasVerified || !nd.outbox.people.Outgrown(u) {
+		return nil
+	}
+	r.Devices[i].WasVerified = true
+	return nd.hist.Save(ctx, r)
 }
 
 // awaitsNextPosition reports whether r is a measured live position on a slow channel. That is not

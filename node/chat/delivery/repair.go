@@ -50,6 +50,9 @@ func (rp *repairs) DevicesChanged() {
 	rp.nextDevices.undelivered.unfetched.changed = true
 }
 
+// KeyVerified schedules the sending of the items that were withheld from a person's new key.
+func (rp *repairs) KeyVerified(u identity.UserID) { rp.nextDevices.undelivered.unfetched.judgeAgain(u) }
+
 // Deadline returns when Review next has work, by Clock.Elapsed.
 func (rp *repairs) Deadline() time.Duration {
 	return max(rp.pausedUntil, min(rp.notes.deadline(), rp.queries.deadline(), rp.nextDevices.deadline(), rp.notices.deadline()))

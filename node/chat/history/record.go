@@ -173,6 +173,8 @@ type DeviceRecord struct {
 	AgreedKey identity.PublicKey `cbor:"11,keyasint,omitzero"`
 	Served    bool               `cbor:"12,keyasint,omitempty"` // a client may have it without having confirmed that
 	Deleted   bool               `cbor:"13,keyasint,omitempty"` // its user has deleted it
+	// WasVerified is set if its user's key was replaced after the sender had verified it.
+	WasVerified bool `cbor:"14,keyasint,omitempty"`
 }
 
 // rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.

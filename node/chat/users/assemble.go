@@ -73,6 +73,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 	}
 	u.contacts = &contacts{
 		base: u.base, recs: p.Recs, people: p.People, arch: p.Arch, marks: p.Marks, screens: p.Screens, views: u.views, sender: u.sender,
+		repairs: p.Repairs,
 	}
 	u.memberships = &memberships{base: u.base, rooms: p.Rooms, marks: p.Marks, inbox: p.Inbox, fallback: u.fallback}
 	u.roomAccess = &roomAccess{base: u.base, rooms: p.Rooms, memberships: u.memberships}

@@ -26,6 +26,7 @@ type contacts struct {
 	arch    *epochs.Archive
 	marks   *talk.Marks
 	screens *delivery.Screens
+	repairs *delivery.Repairs
 	views   *views
 	sender  *sender
 }
@@ -79,6 +80,7 @@ func (ct *contacts) trust(ctx context.Context, id identity.UserID, fingerprint s
 	ct.people.TrustOp(t, id, epochs.Trust{Key: u.Key, Verified: verified})
 	if verified {
 		ct.acceptDevices(t, id, ct.deviceIDs(id))
+		ct.repairs.KeyVerified(id)
 	}
 	if err := ct.hist.CommitRows(context.WithoutCancel(ctx), t); err != nil {
 		return chat.Person{}, err

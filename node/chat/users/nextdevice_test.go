@@ -312,7 +312,7 @@ func (q *squad) resetB() {
 }
 
 func TestUnlistedContentIsWithheldWhereTheSenderWouldBeAsked(t *testing.T) {
-	for hardened, want := range map[bool]string{false: "help=911:A underway=ford:A", true: "underway=ford:A"} {
+	for hardened, want := range map[bool]string{false: "help=911:A underway=ford:A", true: ""} {
 		group(t, 3, "BC", func(t *testing.T, q *squad) {
 			a := q.one("A")
 			q.a.rule(a.user, chat.Policy{Hardened: hardened})
@@ -325,6 +325,73 @@ func TestUnlistedContentIsWithheldWhereTheSenderWouldBeAsked(t *testing.T) {
 			q.exchange(3 * time.Minute)
 			q.wantItems("C", "had=bridge:A help=911:A underway=ford:A")
 			q.wantItems("B", want)
+		})
+	}
+}
+
+func TestItemsOnTheirWayWaitUntilTheNewKeyIsVerified(t *testing.T) {
+	for name, reset := range map[string]func(*squad){
+		"verified": (*squad).resetVerifiedB,
+		"hardened": func(q *squad) {
+			q.a.rule(q.one("A").user, chat.Policy{Hardened: true})
+			q.resetB()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			group(t, 3, "BC", func(t *testing.T, q *squad) {
+				a := q.one("A")
+				a.putItem(q.in, "had", "bridge")
+				q.settle()
+				must(a.tryItem(chat.ItemDraft{To: q.in, Key: "help", Body: []byte("911"), Personal: true}))
+				a.putItem(q.in, "moved", "hill")
+				reset(q)
+				q.exchange(time.Minute)
+				fingerprint := chat.Fingerprint(q.bob.id, q.bob.key.Public())
+				must(a.session().Trust(t.Context(), q.bob.id, fingerprint, false))
+				q.a.restart()
+				q.exchange(time.Minute)
+				q.wantItems("B", "")
+
+				a.putItem(q.in, "moved", "ford")
+				q.exchange(10 * time.Second)
+				q.wantItems("B", "moved=ford:A")
+
+				must(a.session().Trust(t.Context(), q.bob.id, fingerprint, true))
+				q.exchange(70 * time.Second) // the next review is within a minute
+				q.wantItems("B", "help=911:A moved=ford:A")
+			})
+		})
+	}
+}
+
+func TestItemsForANewMemberLeaveOutANewKeyWhosePersonHadThem(t *testing.T) {
+	group(t, 3, "B", func(t *testing.T, q *squad) {
+		q.one("A").putItem(q.in, "had", "bridge")
+		q.settle()
+		q.resetB()
+		q.exchange(time.Minute)
+		q.do("A", q.add("C"))
+		q.exchange(time.Minute)
+		q.wantItems("C", "had=bridge:A")
+		q.wantItems("B", "")
+	})
+}
+
+func TestAHardenedNetworkGivesANewKeyNoEarlierPosition(t *testing.T) {
+	for hardened, want := range map[bool]int{false: 1, true: 0} {
+		scene(t, func(t *testing.T, p *pair) {
+			p.a.rule(p.alice, chat.Policy{Hardened: hardened})
+			p.da.text(p.bob, "on my way")
+			p.bobFetches()
+			p.da.text(p.bob, "unseen")
+			here := chat.Location{Lat: 48, Lon: 11, Live: true, Fix: &chat.Fix{}}
+			must(p.da.session().SendLocation(t.Context(), chat.LocationDraft{To: with(p.bob.id), Location: here}))
+			next := p.anew()
+			p.exchange(30 * time.Second)
+			positions := slices.DeleteFunc(next.with(p.alice), func(m chat.Message) bool { return m.Location == nil })
+			if got := len(positions); got != want {
+				t.Errorf("hardened = %v: the new key has %d positions, want %d", hardened, got, want)
+			}
 		})
 	}
 }

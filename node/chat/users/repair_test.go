@@ -520,6 +520,30 @@ func TestNoRepairBringsBackWhatTheReaderDeleted(t *testing.T) {
 	}
 }
 
+// The sender hears nothing of B, and encrypts both messages again for the whole room.
+func TestAReaderDropsWhatItErasedThoughItsReceiptsWereLost(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		a, b, c := q.one("A"), q.one("B"), q.one("C")
+		burned := a.send(chat.Draft{To: q.in, Text: "burned", Burn: time.Second})
+		deleted := q.says("A", "deleted")
+		give(q.a, q.b)
+		q.rest(time.Second)
+		b.readText(q.in, "burned")
+		q.ok(b.talk().Delete(t.Context(), b.find(q.in, "deleted").ID))
+		q.rest(2 * time.Minute)
+		q.b.drop(func(bundle.Header) bool { return true })
+		for _, m := range []chat.Message{burned, deleted} {
+			c.claimsToLack(a, m.ID)
+			give(c.node, q.a)
+			q.rest(2 * time.Second)
+			a.wantResent(m.ID, 1)
+		}
+		q.exchange(3 * time.Minute)
+		q.wantTexts("C", "burned", "deleted")
+		q.wantTexts("B", "") // a placeholder without content
+	})
+}
+
 func TestNoRepairBringsBackTheEditOfADeletedMessage(t *testing.T) {
 	today(t, func(t *testing.T, p *pair) {
 		backup := p.b.copyFolder()
