@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
@@ -157,7 +158,9 @@ func (ob *outbox) mayRepeatState(r *history.Record, u identity.UserID, re reach)
 func (ob *outbox) claimWithoutAsking(r *history.Record, u identity.UserID, re reach) claim {
 	withheld := re.encrypted && !re.sameKey && ob.claimOfMessage(r, u, re).barred()
 	if withheld && r.Item != nil && !re.stored {
-		withheld = !r.Saved() && !ob.people.WithKey(chat.Person{ID: u}).Verified
+		// Only a verified key outweighs a call for help that is still on its way.
+		emergency := r.Item.Personal && r.Prec == bundle.Flash && !re.verified
+		withheld = !emergency && !r.Saved() && !ob.people.WithKey(chat.Person{ID: u}).Verified
 	}
 	switch {
 	case withheld:

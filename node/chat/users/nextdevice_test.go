@@ -364,6 +364,22 @@ func TestItemsOnTheirWayWaitUntilTheNewKeyIsVerified(t *testing.T) {
 	}
 }
 
+func TestAnEmergencyOnItsWayFollowsAResetUnlessTheKeyWasVerified(t *testing.T) {
+	for want, reset := range map[string]func(*squad){"help=911:A": (*squad).resetB, "": (*squad).resetVerifiedB} {
+		group(t, 3, "BC", func(t *testing.T, q *squad) {
+			a := q.one("A")
+			q.a.rule(a.user, chat.Policy{Hardened: true})
+			must(a.tryItem(chat.ItemDraft{To: q.in, Key: "help", Body: []byte("911"), Personal: true, Precedence: bundle.Flash}))
+			reset(q)
+			q.exchange(time.Minute)
+			must(a.session().Trust(t.Context(), q.bob.id, chat.Fingerprint(q.bob.id, q.bob.key.Public()), false))
+			q.a.restart()
+			q.exchange(time.Minute)
+			q.wantItems("B", want)
+		})
+	}
+}
+
 func TestItemsForANewMemberLeaveOutANewKeyWhosePersonHadThem(t *testing.T) {
 	group(t, 3, "B", func(t *testing.T, q *squad) {
 		q.one("A").putItem(q.in, "had", "bridge")
