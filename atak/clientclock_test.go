@@ -8,6 +8,7 @@ import (
 	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/internal/cursor"
+	"outrider/atak/internal/marti"
 	"outrider/atak/object"
 	"outrider/atak/stream"
 )
@@ -126,6 +127,55 @@ func TestAStepOfTheShownTimeErasesNothing(t *testing.T) {
 			store.Prune("device")
 			if got := store.Get("device", "message"); (got != "") != c.kept {
 				t.Errorf("cursor = %q, want kept = %v", got, c.kept)
+			}
+		})
+	}
+}
+
+func inSixMonths() time.Time { return time.Now().AddDate(0, 6, 0) }
+
+func (n *node) restartAt(shown, erasure func() time.Time) {
+	n.stop()
+	n.cfg.Now = shown
+	n.cfg.ErasureTime = erasure
+	n.start()
+}
+
+func TestAnEventForAnOwnDeviceWaitsThroughAStep(t *testing.T) {
+	for name, c := range map[string]struct{ shownBefore, erasureAfter func() time.Time }{
+		"the shown time steps":        {time.Now, time.Now},
+		"the shown time is confirmed": {inSixMonths, inSixMonths},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := world(t, "alpha")[0]
+			n.restartAt(c.shownBefore, time.Now)
+			phone, tablet := n.device("ANDROID-phone", "alpha"), n.device("ANDROID-tablet", "alpha")
+			contact := phone.wait("the tablet", under(tablet.uid))
+			tablet.leave()
+			phone.says(thing("mine", "a-h-G", "1", dest("callsign", contact.Callsign())))
+			n.restartAt(inSixMonths, c.erasureAfter)
+			tablet.back().wait("the marker", under("mine"))
+		})
+	}
+}
+
+func TestAProvisionalTimeWithdrawsNoAttachment(t *testing.T) {
+	for name, c := range map[string]struct {
+		erasure   func() time.Time
+		withdrawn bool
+	}{"provisional": {time.Now, false}, "confirmed": {inSixMonths, true}} {
+		t.Run(name, func(t *testing.T) {
+			n := world(t, "alpha")[0]
+			orphan := ItemDraft{Space: marti.AttachmentSpace, Key: hashOfText("a"), Body: []byte(`{"name":"a.jpg","size":1}`)}
+			if _, err := n.user.PutItem(t.Context(), orphan); err != nil {
+				t.Fatal(err)
+			}
+			n.restartAt(inSixMonths, c.erasure)
+			n.device("ANDROID-aa", "alpha").says()
+			n.stop() // waits for the first round of the upkeep
+			items, err := n.user.Items(t.Context(), orphan.Space, orphan.Key)
+			if err != nil || len(items) != 1 || items[0].Deleted != c.withdrawn {
+				t.Errorf("items = %+v, %v; want one with Deleted = %v", items, err, c.withdrawn)
 			}
 		})
 	}

@@ -225,7 +225,7 @@ func (d *delivery) step(ctx context.Context) bool {
 		return false
 	}
 	if d.local.Swap(false) {
-		for _, e := range d.registry.localEvents(device, d.registry.erasureTime()) {
+		for _, e := range d.registry.localEvents(device) {
 			d.send(ctx, e.key, d.to.localEvent(e.Event))
 		}
 	}

@@ -27,6 +27,24 @@ type fileUpkeep struct {
 	changed chan struct{} // see nextChange; nil while nobody waits
 }
 
+// An upkeepHost is a fileHost whose time never passes Config.ErasureTime, so that a provisional
+// time withdraws no attachment.
+type upkeepHost struct{ *fileHost }
+
+func (h upkeepHost) Now() time.Time {
+	shown, erasure := h.cfg.Now(), h.cfg.ErasureTime()
+	if shown.Before(erasure) {
+		return shown
+	}
+	return erasure
+}
+
+func (h *fileHost) upkeepDepot() depot.Depot {
+	d := h.depot()
+	d.Host = upkeepHost{h}
+	return d
+}
+
 func newFileUpkeep() *fileUpkeep {
 	return &fileUpkeep{due: make(chan struct{}, 1), markers: newRecentByID[bool]()}
 }

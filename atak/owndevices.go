@@ -32,8 +32,14 @@ type localEvent struct {
 	XML string
 }
 
-func (r *registry) putLocal(device string, e cot.Event, now time.Time) error {
-	r.localEvents(device, now) // frees space
+// putLocal stores an event for a device. It dates the event by the later of the shown time and the
+// erasure time, so that the event does not age when the one catches up with the other.
+func (r *registry) putLocal(device string, e cot.Event, shown time.Time) error {
+	r.localEvents(device) // frees space
+	now := r.erasureTime()
+	if shown.After(now) {
+		now = shown
+	}
 	xml := e.XML()
 	size := len(xml)
 	for _, text := range r.store.All(localTable + device) {
@@ -51,7 +57,8 @@ func (r *registry) putLocal(device string, e cot.Event, now time.Time) error {
 
 // localEvents returns the events that wait for a device, oldest first. It erases those that were
 // delivered, have expired or are unreadable.
-func (r *registry) localEvents(device string, now time.Time) (out []keyedEvent) {
+func (r *registry) localEvents(device string) (out []keyedEvent) {
+	now := r.erasureTime()
 	done, at := map[string]string{}, map[string]time.Time{}
 	for key, text := range r.store.All(localTable + device) {
 		var l localEvent
@@ -147,7 +154,7 @@ func (us *userSession) passLocal(device string, e cot.Event) error {
 	if stream.IsPosition(&e) { // the queue may drop a position, but not a marker
 		e.Detail = append(e.Detail, cot.E("archive"))
 	}
-	err := us.registry.putLocal(device, e, us.env.cfg.ErasureTime())
+	err := us.registry.putLocal(device, e, us.env.cfg.Now())
 	for _, c := range us.clients.all() {
 		if c.key() == device {
 			c.mail.local.Store(true)

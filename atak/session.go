@@ -88,7 +88,7 @@ func (us *userSession) run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var worker sync.WaitGroup
 	worker.Go(func() { us.files.pruneSpool(ctx) })
-	worker.Go(func() { us.files.upkeep.run(ctx, us.files.depot(), us.env.cfg.ErasureTime, us.env.log) })
+	worker.Go(func() { us.files.upkeep.run(ctx, us.files.upkeepDepot(), us.env.cfg.ErasureTime, us.env.log) })
 	worker.Go(func() { us.followEntries(ctx) })
 	worker.Go(func() { us.outgoing.saveUntil(ctx) })
 	worker.Go(func() { us.outgoing.run(ctx, us.sendOffered) })
