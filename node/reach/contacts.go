@@ -40,6 +40,9 @@ type contacts struct {
 	log   *slog.Logger
 	kick  chan struct{} // signals unsaved changes
 
+	erasureTime func() time.Time // Member.ErasureTime
+	started     time.Time        // monotonic
+
 	mu      sync.Mutex
 	byID    map[identity.NodeID]*peerLink
 	entries []*historyEntry // sorted by start
@@ -65,6 +68,8 @@ type historyEntry struct {
 	rec   historyRecord
 	count func() (tx, rx uint64) // counters of the open link, not yet included in rec
 	dirty bool
+
+	ended time.Time // monotonic; zero if the contact ended in an earlier run
 }
 
 // A historyRecord is the stored form of a historyEntry. Times are Unix ms.
@@ -78,7 +83,7 @@ type historyRecord struct {
 }
 
 func newContacts(s *store.Store, now func() time.Time, log *slog.Logger) *contacts {
-	return &contacts{store: s, now: now, log: log, kick: make(chan struct{}, 1), byID: map[identity.NodeID]*peerLink{}}
+	return &contacts{store: s, now: now, erasureTime: now, started: time.Now(), log: log, kick: make(chan struct{}, 1), byID: map[identity.NodeID]*peerLink{}}
 }
 
 func historyKey(peer identity.NodeID, start time.Time) string {
@@ -224,6 +229,7 @@ func (c *contacts) end(k *peerLink) {
 	if k.entry != nil {
 		k.entry.absorbCounters()
 		k.entry.rec.End = c.now().UnixMilli()
+		k.entry.ended = time.Now()
 		c.markDirty(k.entry)
 		k.entry = nil
 	}
@@ -256,9 +262,13 @@ func (c *contacts) markDirty(n *historyEntry) {
 
 // prune drops ended contacts that are too old or exceed maxContacts. The caller holds mu.
 func (c *contacts) prune() {
-	oldest, extra := c.now().Add(-contactsKept).UnixMilli(), len(c.entries)-maxContacts
+	oldest, extra := c.erasureTime().Add(-contactsKept).UnixMilli(), len(c.entries)-maxContacts
 	c.entries = slices.DeleteFunc(c.entries, func(n *historyEntry) bool {
-		if n.rec.End == 0 || n.rec.End >= oldest && extra <= 0 {
+		expired := time.Since(n.ended) > contactsKept
+		if n.ended.IsZero() {
+			expired = n.rec.End < oldest || time.Since(c.started) > contactsKept
+		}
+		if n.rec.End == 0 || !expired && extra <= 0 {
 			return false
 		}
 		extra--

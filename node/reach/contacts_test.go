@@ -204,3 +204,25 @@ func TestContactsCount(t *testing.T) {
 		}
 	})
 }
+
+func TestAProvisionalTimeErasesNoContact(t *testing.T) {
+	c, s := openContacts(t, t.TempDir())
+	defer closeStore(t, s)
+	meet := func(peer int) {
+		c.opened(madeUpNode(peer), "x", "lan", none)
+		c.closed(madeUpNode(peer))
+	}
+	meet(1)
+	c.save(t.Context())
+	c = newContacts(s, time.Now, quietLog())
+	c.load()
+	meet(2)
+	c.now = func() time.Time { return time.Now().AddDate(0, 6, 0) }
+	if got := c.history(); len(got) != 2 {
+		t.Errorf("after a provisional step: %+v, want both contacts", got)
+	}
+	c.erasureTime = c.now
+	if got := c.history(); len(got) != 1 || got[0].Peer != madeUpNode(2) {
+		t.Errorf("after its confirmation: %+v, want only the contact of this run", got)
+	}
+}

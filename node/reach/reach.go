@@ -120,6 +120,8 @@ type Member struct {
 	// Vouched reports whether a certificate of a node is known, valid or not. The choice of
 	// links does not rely on neighbours without one. If nil, all nodes count as vouched for.
 	Vouched func(identity.NodeID) bool
+	// ErasureTime expires the contacts of earlier runs, if Now may be provisional. It may be nil.
+	ErasureTime func() time.Time
 
 	// The remaining fields are needed only if Near.Measure was called.
 	Broadcast Broadcaster
@@ -144,6 +146,9 @@ type Reach struct {
 // New makes a Reach. Nothing is opened before Run.
 func New(d Deps, m Member) (*Reach, error) {
 	r := &Reach{d: d, m: m, profile: gossip.ProfileOf(d.Settings.LinkClass()), book: newBook(m.Store), contacts: newContacts(m.Store, m.Now, d.Log)}
+	if m.ErasureTime != nil {
+		r.contacts.erasureTime = m.ErasureTime
+	}
 	r.contacts.load()
 	var err error
 	if r.gossip, err = d.finder(r.book, r.profile); err != nil {
