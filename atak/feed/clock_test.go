@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/atak/cot"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 )
@@ -64,4 +65,31 @@ func TestAnAlertIsCurrentAtAServerThatIsAhead(t *testing.T) {
 			return
 		}
 	}
+}
+
+func TestMarkersOfASlowFeedGetTheNodesTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(room)
+		f, _ := r.feed(t, "udp://127.0.0.1?mesh=60")
+		o := f.newOutlet(nil)
+		running(t, o.run)
+		age := func(e cot.Event) time.Duration {
+			o.fromServer(t.Context(), job{Event: e})
+			synctest.Wait()
+			shared := r.shared[len(r.shared)-1]
+			want(t, e.UID+" is kept from returning to the feed", o.wasImported(&shared), "true")
+			return time.Since(shared.Time)
+		}
+		for range 3 {
+			time.Sleep(10 * time.Second) // virtual time
+			age(track("author").Shifted(-time.Hour))
+			age(marker("repeated").Shifted(-months))
+		}
+		linked := marker("linked").Shifted(-time.Hour)
+		linked.Detail = append(linked.Detail, cot.E("link", "uid", "author", "relation", "p-p"))
+		want(t, "age by the author's clock", age(linked), "0s")
+		want(t, "age by the feed's clock", age(marker("once").Shifted(-months)), "0s")
+		want(t, "age by a right clock", age(marker("right")), "0s")
+		want(t, "age by no known clock", age(marker("old").Shifted(-2*months)), (2 * months).String())
+	})
 }

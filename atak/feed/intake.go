@@ -23,6 +23,7 @@ const (
 	alertTime    = 30 * time.Second // an alert that is repeated in a later interval of this length counts as a new version
 	leastSpan    = 75 * time.Second // minimum validity of a track sent into the mesh
 	maxMeshSpan  = 30 * time.Minute // upper limit when a track's validity is extended to cover its wait in the queue
+	justDated    = 10 * time.Second // an object whose date is this near to a clock's time counts as dated by that clock
 	meshBurst    = 10
 	chatInterval = time.Second // rate limit for chats and alerts
 	chatBurst    = 20
@@ -46,7 +47,9 @@ type intake struct {
 
 	mu     sync.Mutex
 	last   memory[digest, digest]             // the last version of each uid
-	clocks memory[digest, stream.SenderClock] // by the uid of a track
+	clocks memory[digest, stream.SenderClock] // by the uid of a track or an object
+
+	wrongClock stream.SenderClock // the latest of clocks that needed a correction
 }
 
 func (f *Feed) newIntake(g Group) *intake {
@@ -166,15 +169,37 @@ func (in *intake) admit(j *job) bool {
 		defer in.mu.Unlock()
 		last, _ := in.last.get(thing)
 		in.last.set(thing, version)
-		if stream.IsPosition(&j.Event) { // the event keeps its date, by which all nodes recognise it
-			clock, _ := in.clocks.get(thing)
-			clock.Observe(j.Time)
-			in.clocks.set(thing, clock)
-			j.skew = clock.Skew(j.Time, in.now())
-		}
+		j.skew = in.skewOf(&j.Event) // the event keeps its date, by which all nodes recognise it
 		return last != version
 	}
 	return false
+}
+
+// skewOf returns what converts the times of a track or an object to the node's clock. An object that
+// is sent once reveals no clock, so it is converted only if its date matches the clock of its author's
+// track, or the feed's latest wrong clock. Otherwise it may really be old. The caller holds mu.
+func (in *intake) skewOf(e *cot.Event) time.Duration {
+	if isChatOrAlert(e) || e.Type == deletion {
+		return 0
+	}
+	now := in.now()
+	own, _ := in.clocks.get(digestOf(e.UID))
+	own.Observe(e.Time)
+	in.clocks.set(digestOf(e.UID), own)
+	if skew := own.Skew(e.Time, now); skew != 0 {
+		in.wrongClock = own
+		return skew
+	}
+	if stream.IsPosition(e) {
+		return 0
+	}
+	author, _ := in.clocks.get(digestOf(e.Find("link").Attr("uid")))
+	for _, clock := range []stream.SenderClock{author, in.wrongClock} {
+		if skew := clock.Skew(e.Time, now); e.Time.Add(skew).Sub(now).Abs() <= justDated {
+			return skew
+		}
+	}
+	return 0
 }
 
 // take imports an event: if admit accepts it, it is queued for the local clients and for the mesh.

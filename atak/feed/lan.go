@@ -186,7 +186,7 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	if !l.admit(&j) {
 		return
 	}
-	l.noteImported(&j.Event)
+	l.noteImported(&j)
 	l.mu.Lock()
 	device, _ := l.deviceAt.get(from.AddrPort().Addr())
 	switch {

@@ -22,7 +22,7 @@ const (
 type job struct {
 	cot.Event
 	size  int
-	skew  time.Duration     // for an imported track: converts its times to the node's clock
+	skew  time.Duration     // for an import: converts its times to the node's clock
 	came  time.Time         // when it entered its lane
 	group string            // for an export: the id of its group
 	tell  func(text string) // notifies the sender; nil if that is impossible

@@ -56,14 +56,21 @@ func (f *Feed) newOutlet(onEvent func(Word)) *outlet {
 	return o
 }
 
-// noteImported records an imported event.
-func (o *outlet) noteImported(e *cot.Event) {
+// skewSpread is how far two nodes' conversions of one event may differ.
+const skewSpread = 5 * time.Second
+
+// noteImported records an imported event, with the latest date under which it may come back from the group.
+func (o *outlet) noteImported(j *job) {
+	e, latest := &j.Event, j.Time
+	if j.skew > 0 {
+		latest = latest.Add(j.skew + skewSpread)
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if e.Type == chatType {
 		o.quotes.set(digestOf(quote(e)), e.Find("__chat").Attr("messageId"))
 	} else {
-		o.heard.set(digestOf(subjectUID(e)), heard{e.Time, stream.IsPosition(e) || isAlert(e), e.Type == deletion})
+		o.heard.set(digestOf(subjectUID(e)), heard{latest, stream.IsPosition(e) || isAlert(e), e.Type == deletion})
 	}
 }
 

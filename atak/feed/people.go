@@ -89,7 +89,7 @@ func (o *outlet) fromServer(ctx context.Context, j job) {
 	if !o.admit(&j) {
 		return
 	}
-	o.noteImported(&j.Event)
+	o.noteImported(&j)
 	o.show(j)
 	if g == nil {
 		o.carry(j)
