@@ -256,8 +256,8 @@ type Config struct {
 	// Listen opens the listeners for Stream and HTTPS. If it is nil, they use TCP.
 	Listen func(addr string) (net.Listener, error)
 
-	// If Now may be provisional, ErasureTime is the time by which stored data expires, and SystemTime
-	// is that of files' modification dates. Both default to Now.
+	// If Now may be provisional, ErasureTime is the time by which stored data and servers' certificates
+	// expire, and SystemTime is that of files' modification dates. Both default to Now.
 	ErasureTime, SystemTime func() time.Time
 
 	// ClientTime is called with the time of a user's client when that is first read, when it has

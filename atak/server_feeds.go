@@ -132,6 +132,9 @@ func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
 // Now gives the feeds the node's time.
 func (g *gates) Now() time.Time { return g.env.cfg.Now() }
 
+// CertificateTime gives the feeds the time by which they judge a server's certificate.
+func (g *gates) CertificateTime() time.Time { return g.env.cfg.ErasureTime() }
+
 // Devices implements feed.Node. It maps the uid of each connected device to its user's uid.
 func (g *gates) Devices() map[string]string {
 	users := map[string]string{}

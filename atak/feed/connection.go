@@ -29,6 +29,8 @@ type Setup struct {
 	Pin                   string
 	Room                  string // if empty, everybody gets the server's broadcasts, and no room is exported
 	Pins                  string // as in Feed
+
+	Now func() time.Time // judges the server's certificate; nil means the system's clock
 }
 
 // A Connection is a server feed with its credentials. Unlike a feed from the settings, it also
@@ -60,7 +62,7 @@ func (s Setup) Connect(ctx context.Context) (*Connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Feed{Spec: spec, Connection: c, Pins: s.Pins, Log: slog.New(slog.DiscardHandler)}
+	f := &Feed{Spec: spec, Connection: c, Pins: s.Pins, setupTime: s.Now, Log: slog.New(slog.DiscardHandler)}
 	if h.cert.PrivateKey == nil {
 		h.cert, err = f.enrol(ctx, s, h.roots)
 	}

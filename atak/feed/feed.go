@@ -103,6 +103,8 @@ type Feed struct {
 	Connection *Connection
 	people     atomic.Pointer[hq.Gateway] // set while a feed with a Connection runs
 
+	setupTime func() time.Time // Setup.Now, for a feed without a Node
+
 	mu    sync.Mutex
 	fault string // see Fault
 }
@@ -196,6 +198,18 @@ func every(ctx context.Context, period time.Duration, task func()) {
 func (f *Feed) now() time.Time {
 	if clock, ok := f.Node.(interface{ Now() time.Time }); ok {
 		return clock.Now()
+	}
+	return time.Now()
+}
+
+// certificateTime returns the time by which a server's certificate is judged. Unlike now, it is
+// never provisional.
+func (f *Feed) certificateTime() time.Time {
+	if clock, ok := f.Node.(interface{ CertificateTime() time.Time }); ok {
+		return clock.CertificateTime()
+	}
+	if f.setupTime != nil {
+		return f.setupTime()
 	}
 	return time.Now()
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
@@ -60,5 +61,28 @@ func TestAnotherClientOfTheServerIsNoServer(t *testing.T) {
 	}
 	if _, err := Parse("server://hq:8089?name=a&group=G&cert=c&trust=t&pin=abc"); err == nil {
 		t.Error("a short pin is accepted")
+	}
+}
+
+// A confirmedNode is a fastNode whose time is not provisional.
+type confirmedNode struct{ fastNode }
+
+func (n confirmedNode) CertificateTime() time.Time { return n.Now() }
+
+func TestAServersCertificateExpiresByTheConfirmedTime(t *testing.T) {
+	ca := certificate(x509.ExtKeyUsageAny, nil)
+	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate(x509.ExtKeyUsageServerAuth, &ca).Leaf}}
+	for name, c := range map[string]struct {
+		feed  *Feed
+		valid bool
+	}{
+		"provisional": {&Feed{Node: fastNode{}}, true},
+		"confirmed":   {&Feed{Node: confirmedNode{}}, false},
+		"setup":       {&Feed{setupTime: fastNode{}.Now}, false},
+	} {
+		err := c.feed.serverTLS(tls.Certificate{}, []*x509.Certificate{ca.Leaf}, "").VerifyConnection(state)
+		if (err == nil) != c.valid {
+			t.Errorf("%s: error = %v, want valid = %v", name, err, c.valid)
+		}
 	}
 }

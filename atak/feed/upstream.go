@@ -202,7 +202,7 @@ func (f *Feed) serverTLS(cert tls.Certificate, trusted []*x509.Certificate, pin 
 			for _, c := range s.PeerCertificates[1:] {
 				between.AddCert(c)
 			}
-			if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
+			if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: f.certificateTime()}); err != nil {
 				return err
 			}
 			if shown := pinOf(s.PeerCertificates[0]); pin != "" && shown != pin && (f.Pin != "" || !onlyForServers(s.PeerCertificates[0])) {

@@ -84,6 +84,7 @@ func (s *Service) connectServer(ctx context.Context, q wire.NewTAKServer) error 
 	c, err := feed.Setup{
 		Files: q.Files, FilePassword: q.FilePassword, Login: q.Login, LoginPassword: q.LoginPassword,
 		Address: q.Address, FilesPort: q.FilesPort, EnrollPort: q.EnrollPort, Pin: q.Pin, Room: q.Room, Pins: s.deps.Folder,
+		Now: s.deps.credentialTime,
 	}.Connect(ctx)
 	if err != nil {
 		return &refusal{chat.ErrInvalid, err.Error(), "see outrider help headquarters"}
