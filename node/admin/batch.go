@@ -50,7 +50,7 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 		q := q
 		now := k.now()
 		q.User, q.Guest = newUserID(), p.Guest
-		join, err := newTicket(m, a, q, now, roundUpToMinute(now.Add(q.TTL)))
+		join, err := k.newTicket(m, a, q, now, roundUpToMinute(now.Add(q.TTL)))
 		if err != nil {
 			return err
 		}

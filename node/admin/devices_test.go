@@ -72,3 +72,19 @@ func TestWrongClockIssuesNothing(t *testing.T) {
 		t.Errorf("renewed by a wrong clock: %v", err)
 	}
 }
+
+func TestNoLinkIsIssuedThatHasExpiredByTheNetworksTime(t *testing.T) {
+	h, _, _ := founded(t)
+	now := time.Now()
+	d := at(t, h, rightClock{now}).Deps
+	d.RenewalTime = func() time.Time { return now.Add(2 * linkTTL) }
+	keys := New(d).keys
+	q := UserRequest{Name: "Bob", AdminPassword: []byte(adminPassword), Addrs: []string{"192.0.2.1:7410"}}
+	_, err := keys.InviteUser(t.Context(), q)
+	wantError(t, err, errLinkExpired)
+	q.TTL = MaxLinkTTL
+	link, err := keys.InviteUser(t.Context(), q)
+	if want := roundUpToMinute(now.Add(q.TTL)); err != nil || !link.Expires.Equal(want) {
+		t.Errorf("a longer link expires %v, %v; want %v", link.Expires, err, want)
+	}
+}

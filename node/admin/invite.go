@@ -30,6 +30,10 @@ const linkTTL = 7 * 24 * time.Hour
 // link would be useless.
 var ErrLoopback = errors.New("this node is reachable from this machine only, so a link to it would lead nowhere; name an address with --address, or set gossip.listen")
 
+// errLinkExpired refuses a join link that is useless by a provisional time. That time cannot date
+// the link instead, or members could extend its life.
+var errLinkExpired = errors.New("this node's clock is so far behind the network's time that the link would already have expired; set it, or if it is right run outrider clock confirm, then try again")
+
 // A UserRequest describes a user to be added.
 type UserRequest struct {
 	Name          string
@@ -143,7 +147,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 		return UserLink{}, err
 	}
 	now := k.now()
-	join, err := newTicket(m, a, q, now, roundUpToMinute(now.Add(ttl)))
+	join, err := k.newTicket(m, a, q, now, roundUpToMinute(now.Add(ttl)))
 	if err != nil {
 		return UserLink{}, err
 	}
@@ -203,7 +207,7 @@ func roundUpToMinute(t time.Time) time.Time {
 
 // newTicket returns the content of a join link. The link's delegate key may certify one node
 // and one key of the invited user.
-func newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry time.Time) (deeplink.Join, error) {
+func (k Keys) newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry time.Time) (deeplink.Join, error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
 		return deeplink.Join{}, err
@@ -213,6 +217,9 @@ func newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry tim
 		roles |= identity.RoleGuest
 		expiry = guestEnd(now, expiry)
 		end = expiry
+	}
+	if k.secondedTime != nil && !expiry.After(k.secondedTime()) {
+		return deeplink.Join{}, errLinkExpired
 	}
 	delegate, err := identity.Issue(m.ID, a.Key, identity.Certificate{
 		Class: identity.ClassDelegate, Subject: q.User[:], Key: key.Public(), Roles: roles, Generation: q.Generation,

@@ -30,6 +30,8 @@ type Keys struct {
 	Opened func(home.Signer)
 	// Now dates invitations and certificates. If it is nil, the machine's clock does.
 	Now func() time.Time
+
+	secondedTime func() time.Time // Deps.RenewalTime; may be nil
 }
 
 func (k Keys) now() time.Time {

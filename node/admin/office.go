@@ -83,7 +83,7 @@ func New(d Deps) *Office {
 		d.Pause = 5 * time.Second
 	}
 	o := &Office{Deps: d, Devices: &Devices{Deps: d}, wake: make(chan struct{}, 1)}
-	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret, Now: d.Clock.Now}
+	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret, Now: d.Clock.Now, secondedTime: d.RenewalTime}
 	o.certifier = NewCertifier(CertifierDeps{
 		Roster: d.Roster, Network: d.Roster.Root().ID(), Now: d.Clock.Now, RenewalTime: d.RenewalTime, Elapsed: d.Elapsed, Certain: d.Clock.Trusted,
 		Publish: func(objects []roster.Object) error { return d.publish(objects...) },
@@ -302,7 +302,7 @@ func Sorted(err error) error {
 	switch {
 	case errors.Is(err, ErrLoopback):
 		return fmt.Errorf("%w: %w", apierr.ErrLoopback, err)
-	case errors.Is(err, ErrTicketTwice), errors.Is(err, ErrClockWrong):
+	case errors.Is(err, ErrTicketTwice), errors.Is(err, ErrClockWrong), errors.Is(err, errLinkExpired):
 		return fmt.Errorf("%w: %w", chat.ErrState, err)
 	}
 	return apierr.FolderError(err)

@@ -44,7 +44,7 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	joins := make([]deeplink.Join, len(out.Names))
 	for i, name := range out.Names {
 		request.User = newUserID()
-		if joins[i], err = newTicket(m, a, request, now, roundUpToMinute(now.Add(ttl))); err != nil {
+		if joins[i], err = c.keys.newTicket(m, a, request, now, roundUpToMinute(now.Add(ttl))); err != nil {
 			return out, err
 		}
 		joins[i].User = name
