@@ -101,6 +101,21 @@ func TestQueriesKeepTheirShare(t *testing.T) {
 	}
 }
 
+func TestUrgentQueriesDoNotHoldUpOthers(t *testing.T) {
+	p := Path{32_000, 8}
+	var b Budget
+	sent := 0
+	for ; b.Wait(0, p, true) == 0; sent++ {
+		b.Spend()
+	}
+	if sent != 10 {
+		t.Errorf("%d urgent queries at once, want two bursts of 5", sent)
+	}
+	if got, want := b.Wait(0, p, false), p.round(exchangeBytes, queryShare); got != want {
+		t.Errorf("a routine query waits %v, want %v", got, want)
+	}
+}
+
 func FuzzNote(f *testing.F) {
 	f.Add(must(identity.Marshal(noteOf(1, 2))))
 	f.Add(must(identity.Marshal(Note{Answer: true, Restore: 1 << 18, Before: 9, More: true, Chains: noteOf(3).Chains})))

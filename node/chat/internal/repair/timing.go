@@ -12,7 +12,7 @@ const (
 	MinPatience     = 8 * time.Second
 	routinePatience = 30 * time.Second
 	// On a slow path, a receipt may also take some rounds, in each of which every sender has the
-	// airtime for one receipt. Urgent receipts overdraw their share, and need a part of a round.
+	// airtime for one receipt. Urgent receipts need only a part of a round.
 	routineRounds       = 4
 	urgentRoundsDivisor = 3
 	overdraftRounds     = 2
@@ -80,8 +80,8 @@ func (p Path) Patience(urgent bool) time.Duration {
 	return routinePatience + round*routineRounds
 }
 
-// Overdraft returns how much longer an urgent receipt may take if its sender has confirmed other mail
-// within that time, and so has overdrawn its share already.
+// Overdraft returns how much longer an urgent receipt may take on a packet radio if its sender has
+// confirmed other mail within that time, and so has overdrawn its share already.
 func (p Path) Overdraft() time.Duration { return p.round(receiptBytes, receiptShare) * overdraftRounds }
 
 // Grace returns how long a reader waits before it reports that it lacks a message.
@@ -98,25 +98,38 @@ func (p Path) NoticePause(entries int) time.Duration {
 // A Budget is the token bucket that keeps one device's queries within queryShare. The zero value
 // is full. It is not safe for concurrent use.
 type Budget struct {
-	spent float64       // queries that are not earned back
-	at    time.Duration // when spent was last updated
+	spent   float64       // queries that are not earned back
+	reserve float64       // the same for urgent queries beyond the burst
+	at      time.Duration // of the last Wait
+
+	onReserve bool // the query of the last Wait needs the reserve
 }
 
-// Wait returns how long a query has to wait for airtime. Queries for urgent messages have twice
-// the burst, so that others cannot use it up.
+// Wait returns how long a query has to wait for airtime. Queries for urgent messages have a reserve
+// of the same size, so that neither kind waits for more than one query to be earned.
 func (b *Budget) Wait(now time.Duration, p Path, urgent bool) time.Duration {
 	interval := float64(max(minInterval, p.round(exchangeBytes, queryShare)))
-	b.spent = max(0, b.spent-float64(now-b.at)/interval)
+	earned := float64(now-b.at) / interval
+	b.reserve = max(0, b.reserve-earned)
 	b.at = now
 	burst := float64(min(max(burstAirtime/max(1, p.Airtime(exchangeBytes)), minBurst), maxBurst))
-	if urgent {
-		burst *= 2
+	b.spent = max(0, min(b.spent-earned, burst)) // a faster path has a larger burst
+	wait := func(spent float64) time.Duration { return time.Duration(max(0, spent+1-burst) * interval) }
+	b.onReserve = urgent && wait(b.reserve) < wait(b.spent)
+	if b.onReserve {
+		return wait(b.reserve)
 	}
-	return time.Duration(max(0, b.spent+1-burst) * interval)
+	return wait(b.spent)
 }
 
 // Spend charges one query, for which Wait has returned 0.
-func (b *Budget) Spend() { b.spent++ }
+func (b *Budget) Spend() {
+	if b.onReserve {
+		b.reserve++
+		return
+	}
+	b.spent++
+}
 
 // Refund takes back the charge for a query that has found a fault.
 func (b *Budget) Refund() { b.spent = max(0, b.spent-1) }
