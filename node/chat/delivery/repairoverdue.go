@@ -108,11 +108,13 @@ func (ob *outbox) awaitsReceipts(r *history.Record) bool {
 func (qs *queries) overdueAt(r *history.Record, since time.Duration) time.Duration {
 	path := pathTo(qs.Cfg, len(r.Devices)+1, qs.people.Others(r.To())...)
 	var delay time.Duration // by which the readers send their receipts late
-	if info, _ := qs.epochs.Ring.Info(r.Sealed.Epoch); !r.Urgent() {
+	info, _ := qs.epochs.Ring.Info(r.Sealed.Epoch)
+	byRadio := qs.epochs.ByRadio(info.Members) && !qs.Cfg.BesidePacketRadio()
+	if !r.Urgent() {
 		if info.Large {
 			delay = receipts.Patience(len(info.Members))
 		}
-		if qs.epochs.ByRadio(info.Members) && !qs.Cfg.BesidePacketRadio() {
+		if byRadio {
 			delay = max(delay, receipts.RadioPatience)
 		}
 	}
@@ -122,7 +124,7 @@ func (qs *queries) overdueAt(r *history.Record, since time.Duration) time.Durati
 		delay += path.Airtime(f.Seal.Blob.Length)
 	}
 	sealed := time.Duration(r.Sealed.At) * time.Second
-	if r.Urgent() && qs.lastReceipt > max(0, sealed-path.Overdraft()) {
+	if r.Urgent() && byRadio && qs.lastReceipt > max(0, sealed-path.Overdraft()) {
 		delay += path.Overdraft()
 	}
 	return max(max(sealed+delay, since)+path.Patience(r.Urgent()), sealed+repair.ResendPause.After(r.Repairs))

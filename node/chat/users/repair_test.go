@@ -420,7 +420,6 @@ func TestARecallGoesOutWhileARepairWaits(t *testing.T) {
 	})
 }
 
-// Only the first urgent receipts of a series overdraw their share of a slow channel. The others are late by design.
 func TestASeriesOfFlashesCausesNoQuery(t *testing.T) {
 	inSquad(t, 10, func(t *testing.T, q *squad) {
 		q.onChannel(24_000)

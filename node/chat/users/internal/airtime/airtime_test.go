@@ -60,8 +60,14 @@ func TestPositionsGiveWayToMailButNotToFiles(t *testing.T) {
 }
 
 func TestReceiptsTakeTheirShare(t *testing.T) {
-	for _, c := range []chat.Channel{{RateBps: 9600, Nodes: 8}, {RateBps: 64_000, Nodes: 30}} {
+	for _, c := range []chat.Channel{
+		{RateBps: 9600, Nodes: 8}, {RateBps: 64_000, Nodes: 30}, {RateBps: 9600, Nodes: 8, Packet: true}, {RateBps: 9600, Nodes: 8, Overloaded: true},
+	} {
 		for _, urgent := range []bool{false, true} {
+			want := 3.0
+			if urgent && !c.Packet && !c.Overloaded {
+				want = 30
+			}
 			var r Receipts
 			const span = 24 * time.Hour
 			bytes := 0
@@ -71,13 +77,31 @@ func TestReceiptsTakeTheirShare(t *testing.T) {
 					bytes += usualReceipt + receiptOverhead
 				}
 			}
-			if percent := float64(bytes*c.Nodes*8*100) / float64(c.RateBps) / span.Seconds(); percent < 2.7 || percent > 3.3 {
-				t.Errorf("%+v, urgent %v: %.1f %%", c, urgent, percent)
+			if percent := float64(bytes*c.Nodes*8*100) / float64(c.RateBps) / span.Seconds(); percent < want*.9 || percent > want*1.1 {
+				t.Errorf("%+v, urgent %v: %.1f %%, want %v", c, urgent, percent, want)
 			}
 			if !r.Ready(span, chat.Channel{}, c.Nodes, false) {
 				t.Error("receipts wait although the channel is gone")
 			}
 		}
+	}
+}
+
+// A bridge node of a company has four people, and has just confirmed a routine text.
+func TestUrgentReceiptsDoNotWaitForEarlierOnes(t *testing.T) {
+	const devices, users = 96, 4
+	c := chat.Channel{RateBps: 9600, Nodes: 4}
+	var r Receipts
+	r.Sent(0, c, devices, 1, users*usualReceipt)
+	for flash := time.Second; flash < time.Hour; flash += time.Minute {
+		now := flash
+		for !r.Ready(now, c, devices, true) {
+			now += time.Second
+		}
+		if now-flash > maxGather/4 {
+			t.Fatalf("the receipt of the FLASH at %v waited %v, want at most %v", flash, now-flash, maxGather/4)
+		}
+		r.Sent(now, c, devices, 1, users*usualReceipt)
 	}
 }
 

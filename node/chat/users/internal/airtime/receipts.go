@@ -11,6 +11,8 @@ import (
 
 const (
 	receiptPercent = 3
+	// urgentPercent is the share for the receipts of FLASH and IMMEDIATE while the channel has room.
+	urgentPercent = 30
 	// receiptOverhead is the bytes of bundle header, frame and repair beside a receipt's payload.
 	receiptOverhead = 250
 	usualReceipt    = 200 // bytes of payload
@@ -41,17 +43,29 @@ type Receipts struct {
 	gathered time.Duration // until when the receipts that are due wait for more; 0: none is due
 	paid     time.Duration // when the airtime of those that were sent is earned
 	sent     time.Duration // when the last were sent
+
+	prompt     bool          // the receipts that are due use the share of urgent ones
+	urgentPaid time.Duration // as paid, for that share
 }
 
-// pause is how long a node is silent after some bytes. Members of a room beyond the nodes
+// sendersOn estimates how many nodes' receipts cross a channel. Members of a room beyond the nodes
 // in range are taken to be behind relays.
+func sendersOn(c chat.Channel, devices int) int { return max(c.Nodes, min(devices, maxRelays*c.Nodes)) }
+
+// urgentPause is the time in which every sender can send some bytes within urgentPercent.
+func urgentPause(c chat.Channel, devices, bytes int) time.Duration {
+	return period(c, cost(c, bytes)*sendersOn(c, devices), urgentPercent)
+}
+
+// pause is how long a node is silent after some bytes.
 func pause(c chat.Channel, devices, bytes int) time.Duration {
-	senders := max(c.Nodes, min(devices, maxRelays*c.Nodes))
+	senders := sendersOn(c, devices)
 	return min(period(c, cost(c, bytes)*senders*senders/c.Nodes, receiptPercent), maxPause)
 }
 
 // Ready tells whether receipts that are due in a conversation of so many devices go now.
-// Urgent ones may overdraw the share by one receipt.
+// Urgent ones have a share of their own, except on a packet radio or an overloaded channel, and may
+// overdraw their share by one receipt.
 func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent bool) bool {
 	if !c.Thin() {
 		return true
@@ -64,12 +78,16 @@ func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent 
 		most := min(one, maxGather)
 		r.gathered = now + most/4 + rand.N(most*3/4+1)
 	}
-	if urgent {
-		most := min(min(one, maxGather)/4, max(urgentGather, one/10))
-		r.gathered = min(r.gathered, now+rand.N(most+1))
-		return now >= max(r.gathered, r.paid-one)
+	r.prompt = urgent && !c.Packet && !c.Overloaded
+	if !urgent {
+		return now >= max(r.gathered, r.paid)
 	}
-	return now >= max(r.gathered, r.paid)
+	most := min(min(one, maxGather)/4, max(urgentGather, one/10))
+	r.gathered = min(r.gathered, now+rand.N(most+1))
+	if r.prompt {
+		return now >= max(r.gathered, r.urgentPaid-urgentPause(c, devices, usualReceipt+receiptOverhead))
+	}
+	return now >= max(r.gathered, r.paid-one)
 }
 
 // Sent charges the bundles that went after Ready, with so many bytes of payload in all.
@@ -80,6 +98,13 @@ func (r *Receipts) Sent(now time.Duration, c chat.Channel, devices, bundles, byt
 		r.paid = 0
 		return
 	}
-	d := pause(c, devices, bytes+bundles*receiptOverhead)
-	r.paid = max(r.paid, now) + d*3/4 + rand.N(d/2+1)
+	bytes += bundles * receiptOverhead
+	d := pause(c, devices, bytes)
+	d = d*3/4 + rand.N(d/2+1)
+	if r.prompt { // the other receipts went along, so their pause starts again
+		r.urgentPaid = max(r.urgentPaid, now) + urgentPause(c, devices, bytes)
+		r.paid = max(r.paid, now+d)
+		return
+	}
+	r.paid = max(r.paid, now) + d
 }
