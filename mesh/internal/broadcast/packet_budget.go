@@ -100,7 +100,7 @@ func (b *budget) spare() Time { return max(b.own-10*time.Minute, b.channel-10*b.
 // backgroundReady leaves each lower class a rare turn, however busy the channel is.
 func (b *budget) backgroundReady(class Class, pressed Time) Time {
 	turn := max(b.paced(b.frame), b.nodes*b.frame) * 120
-	if class == Live {
+	if class == Live || class == Control && b.paced(b.frame) <= fastControlFrame {
 		turn /= 9
 	}
 	return min(max(b.spare(), pressed), b.turns[class]+turn)
