@@ -53,6 +53,20 @@ func TestOnlyTheArchiveReadsAndConfirmsAList(t *testing.T) {
 	}
 }
 
+func TestAWrongClockAtTheArchiveHidesNoGap(t *testing.T) {
+	const day, gapEnd = 86400, 100 * 86400
+	for _, clockError := range []int64{-2 * day, 0, 2 * day} {
+		for name, after := range map[string]list{"missing numbers": {Series: 1, First: 2}, "restored node": {Series: 2}} {
+			first := list{Series: 1, Until: gapEnd - day, Span: day}
+			after.Until, after.Span = gapEnd+5*day, 5*day
+			runs := after.extend(first.extend(nil, gapEnd-day), int64(after.Until)+clockError)
+			if len(runs) != 2 || runs[1].From < gapEnd || runs[1].Until > int64(after.Until) {
+				t.Errorf("%s, clock off by %d s: got %+v, want a second run from %d", name, clockError, runs, gapEnd)
+			}
+		}
+	}
+}
+
 func FuzzNote(f *testing.F) {
 	f.Add(must(identity.Marshal(note{List: &list{IDs: []byte("abcdefghijkl")}})))
 	f.Add(must(identity.Marshal(note{List: &list{IDs: []byte("odd")}})))

@@ -23,12 +23,23 @@ func (rc *receiver) prove(ctx context.Context, a *account, p *peer, l *list, age
 	}
 	now := rc.d.Now()
 	next := p.peerRecord
-	next.Runs = joinNewest(maxRuns, next.Runs, l.run(now.Add(-age).Unix()))
+	next.Runs = l.extend(next.Runs, now.Add(-age).Unix())
 	if err := rc.d.Store.Commit(ctx, put(peerKey(a.user, p.node), next)); err != nil {
 		return err
 	}
 	p.peerRecord, p.provenAt = next, now
 	return nil
+}
+
+// extend adds a list that was made at a time by this node's clock to the runs of its node. If that
+// clock is behind, the period would reach back over earlier messages, which may be missing. So
+// unless the list is the node's first, the period begins no earlier than the node says.
+func (l *list) extend(runs []compliance.Run, made int64) []compliance.Run {
+	run := l.run(made)
+	if l.First > 0 || len(runs) > 0 {
+		run.From = max(run.From, int64(l.Until)-int64(l.Span))
+	}
+	return joinNewest(maxRuns, runs, run)
 }
 
 // Proofs tells an archive user who is logged in for which periods the archiver has written all
