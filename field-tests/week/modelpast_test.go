@@ -78,6 +78,7 @@ var pastFaults = map[string]string{
 	"power cut after a reset":   "send A C 2s; restart C - 2s; newkey C A 20s; journal C - 0s; login C - 2s",
 	"saved before a long stop":  "ntp A CD 0s; ban A atak 2s; group B - 20s; leave C - 0s; save B - 20s; skip A 31d 20s; return C - 2s",
 	"expired room":              "ntp A - 0s; split C - 0s; group B - 2s; skip A 31d 2s",
+	"subscription expired":      "ntp A - 0s; nobattery C D 0s; split C D 0s; core A D 70s; send A C 20s; leave C - 0s; skip A 4d 20s; on C - 2s; return C - 0s; flash A C 0s; urgent A 30s 0s",
 	"restored owner":            "backup A - 0s; group A - 6m; restore A - 0s",
 	"power cuts in one minute":  "send C D 2s; journal D - 0s; login D - 2s; send C D 10s; journal D - 0s; login D - 10s; send C D 2s; journal D - 0s; login D - 10s",
 	"burn receipt lost":         "away C - 0s; burn A C 20s; split C - 0s; back C - 2s; back C - 10s; wreck C - 0s; sheet C B 5s; send A C 0s; settle A - 2s; back C - 2s",

@@ -152,14 +152,26 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 		r.Nets = nil
 	}
 	age := time.Duration(b.Hop.Age) * time.Second
-	if r.Status != nil && p.d.Agent.Unaged(id) { // this node does not know how long it was off
-		age = max(age, min(r.life, p.d.Now().Sub(time.UnixMilli(r.Status.Number))))
+	if p.d.Agent.Unaged(id) {
+		age = max(age, r.assumedAge(p.d.Now()))
 	}
 	r.made = time.Now().Add(-age)
 	for _, st := range p.d.Agent.Standings([]bundle.ID{id}) {
 		r.via = st.From
 	}
 	return r
+}
+
+// assumedAge is the least age of a note that was stored through a downtime of unknown length. Other
+// nodes may have expired it, so a subscription or an announcement is due for renewal.
+func (r *record) assumedAge(now time.Time) time.Duration {
+	switch {
+	case r.Status != nil:
+		return min(r.life, now.Sub(time.UnixMilli(r.Status.Number)))
+	case r.Subscription != nil, r.Nets != nil:
+		return r.life/2 + time.Second
+	}
+	return 0
 }
 
 func (p *post) keep(r *record) {
