@@ -81,6 +81,18 @@ func (m *model) setClockFromPhone(u *user, _ string) error {
 	return nil
 }
 
+// heedClockWarning sets the clock of an admin's node that has made an expired link. The node must have warned of its clock.
+func (m *model) heedClockWarning(admin *host) {
+	var status wire.Status
+	m.must(admin.operate("GET /v1/status", nil, &status))
+	warns := func(w wire.Warning) bool { return w.Code == "clock_provisional" || w.Code == "clock_unconfirmed" }
+	if !admin.wrongClock && !slices.ContainsFunc(status.Warnings, warns) {
+		m.fail("unexplained: %s makes an expired link, and does not warn of its clock", admin.name)
+	}
+	m.correctClock(admin)
+	m.pass(contact)
+}
+
 // awaitContacts waits until a node is in contact with so many others. Packet radios take up to two
 // minutes for that after they are switched on.
 func (m *model) awaitContacts(u *user, number string) error {
