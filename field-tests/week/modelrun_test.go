@@ -207,9 +207,6 @@ func (m *model) settle(stage string) {
 // await fails unless open has no findings within a bound. Between two looks it calls meanwhile, which returns the pause.
 func (m *model) await(what string, start time.Time, bound time.Duration, open func(*model) findings, meanwhile func(waited time.Duration) time.Duration) {
 	for len(m.violations) == 0 {
-		if m.admitted.After(start) { // only from then on is that person a member again
-			start = m.admitted
-		}
 		left, waited := open(m), time.Since(start)
 		if len(left) == 0 {
 			m.trace("%s settled after %v", what, waited.Round(time.Second))

@@ -26,7 +26,6 @@ type model struct {
 	hardened bool
 	met      bool      // the script is over, and all nodes are on one LAN
 	changed  time.Time // when the last step was taken that is not a check
-	admitted time.Time // when an admin last accepted expired keys
 
 	room     string // as a draft names it
 	created  *fact

@@ -163,15 +163,12 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 }
 
 // assumedAge is the least age of a note that was stored through a downtime of unknown length. Other
-// nodes may have expired it, so a subscription or an announcement is due for renewal.
+// nodes may have expired it, so all but a status are due for renewal.
 func (r *record) assumedAge(now time.Time) time.Duration {
-	switch {
-	case r.Status != nil:
+	if r.Status != nil {
 		return min(r.life, now.Sub(time.UnixMilli(r.Status.Number)))
-	case r.Subscription != nil, r.Nets != nil:
-		return r.life/2 + time.Second
 	}
-	return 0
+	return r.life/2 + time.Second
 }
 
 func (p *post) keep(r *record) {

@@ -53,12 +53,13 @@ type retry struct {
 }
 
 // offers returns the offers of the newest secret that are missing under the older ones.
+// Like a subscription, an offer counts for the first half of its life.
 func (h *handover) offers(notes []*record, secrets []identity.NetworkSecret) (out []outgoing) {
 	newest := markOf(secrets[0])
 	for _, old := range secrets[1:] {
 		to, by := address{offerTag(old), old}, map[identity.NodeID]bool{}
 		for _, r := range notes {
-			if r.Offer != nil && r.Offer.Secret == newest && r.tag == to.tag {
+			if r.Offer != nil && r.Offer.Secret == newest && r.tag == to.tag && time.Since(r.made) <= r.life/2 {
 				by[r.signer] = true
 			}
 		}
