@@ -95,8 +95,8 @@ func (p Path) NoticePause(entries int) time.Duration {
 	return p.round(uint64(noticeBytes+entries*entryBytes), noticeShare)
 }
 
-// A Budget is the token bucket that keeps one device's queries within queryShare. The zero value
-// is full. It is not safe for concurrent use.
+// A Budget is the token bucket that keeps one device's queries within queryShare, and urgent ones
+// within as much again. The zero value is full. It is not safe for concurrent use.
 type Budget struct {
 	spent   float64       // queries that are not earned back
 	reserve float64       // the same for urgent queries beyond the burst
