@@ -81,7 +81,7 @@ func (m *model) setClockFromPhone(u *user, _ string) error {
 	return nil
 }
 
-// heedClockWarning sets the clock of an admin's node that has made an expired link. The node must have warned of its clock.
+// heedClockWarning sets the clock of an admin's node that has made or refused an expired link. The node must have warned of its clock.
 func (m *model) heedClockWarning(admin *host) {
 	var status wire.Status
 	m.must(admin.operate("GET /v1/status", nil, &status))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"outrider/mesh/identity"
@@ -66,7 +67,8 @@ func (m *model) newKey(u *user, admin string) error {
 	q := wire.NewCode{Name: u.fullName(), AdminPassword: adminPassword}
 	if a := m.named(admin); a.host != u.host {
 		link, err := a.joinLink(u.name, true)
-		if err == nil && u.wrecked && time.Now().After(link.Expires.Time) {
+		refused := err != nil && strings.Contains(err.Error(), "would already have expired")
+		if refused || err == nil && u.wrecked && time.Now().After(link.Expires.Time) {
 			m.heedClockWarning(a.host)
 			link, err = a.joinLink(u.name, true)
 		}
@@ -168,7 +170,6 @@ func (m *model) acceptExpiredResets() {
 			if e.Why == "reset" {
 				m.trace("%s accepts the new keys of %s", admin.name, e.Name)
 				m.must(admin.operate("POST /v1/network/enrolments/accept", wire.AdminCall{Who: e.ID, AdminPassword: adminPassword}, nil))
-				m.admitted = time.Now()
 				return // the other admin may hear of it
 			}
 		}

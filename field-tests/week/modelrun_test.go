@@ -22,6 +22,18 @@ func (m *model) uses(w way) bool {
 	return slices.ContainsFunc(m.hosts, func(h *host) bool { return m.geo.accessOf(w, h) != absent })
 }
 
+// packetBacklog is for how much of a recent period the packet radios were busy, up to arrivalBound.
+// After weeks apart, they need half an hour for the keys alone. A frame counts twice, since senders pause.
+func (m *model) packetBacklog(period time.Duration) (busy time.Duration) {
+	since := m.geo.packet.Now() - period
+	for _, f := range m.geo.packet.Frames() {
+		if f.Start >= since {
+			busy += 2 * (f.End - f.Start)
+		}
+	}
+	return min(busy, arrivalBound)
+}
+
 // archiveBound allows for the pause between a node's lists of what it has sent, which is longer on radios.
 func (m *model) archiveBound() time.Duration {
 	switch {
@@ -211,6 +223,10 @@ func (m *model) await(what string, start time.Time, bound time.Duration, open fu
 		if len(left) == 0 {
 			m.trace("%s settled after %v", what, waited.Round(time.Second))
 			return
+		}
+		bound := bound
+		if bound >= arrivalBound {
+			bound += m.packetBacklog(waited)
 		}
 		if waited >= bound {
 			for _, line := range left {
