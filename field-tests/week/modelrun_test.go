@@ -23,7 +23,7 @@ func (m *model) uses(w way) bool {
 }
 
 // packetBacklog is for how much of a recent period the packet radios were busy, up to arrivalBound.
-// After weeks apart, they need half an hour for the keys alone. A frame counts twice, since senders pause.
+// After weeks apart, a backlog of mostly keys can take 25 minutes. A frame counts twice, since senders pause.
 func (m *model) packetBacklog(period time.Duration) (busy time.Duration) {
 	since := m.geo.packet.Now() - period
 	for _, f := range m.geo.packet.Frames() {
