@@ -22,7 +22,7 @@ import (
 type copyMark struct {
 	day   uint32 // of Clock.Elapsed
 	state chat.CopyState
-	row   chat.MessageID // with CopyAwaitsFile, the entry of the queue; it tells whether the file has come since
+	row   chat.MessageID // the entry of the queue, or zero; it tells whether its key is durable and its file has come
 }
 
 const copyMarkSize = 4 + 1 + len(chat.MessageID{})
@@ -55,16 +55,19 @@ func (qu *queue) marked(id bundle.ID) bool {
 	return m.state != chat.CopyAbsent
 }
 
-// markCopy records that a bundle is done with. Rows are those that were made of it.
-func (qu *queue) markCopy(t *history.Tx, id bundle.ID, readable bool, rows []*history.Record) {
+// markCopy records that a bundle is done with. Entries has its entry in the queue, if any.
+func (qu *queue) markCopy(t *history.Tx, id bundle.ID, readable bool, entries []*history.Record) {
 	m := copyMark{day: qu.today(), state: chat.CopyTaken}
 	switch {
 	case !readable && qu.marked(id):
 		return // it came twice
 	case !readable:
 		m.state = chat.CopyUnreadable
-	case len(rows) > 0 && rows[0].File != nil:
-		m.state, m.row = chat.CopyAwaitsFile, rows[0].Msg
+	case len(entries) > 0:
+		m.row = entries[0].Msg
+		if entries[0].File != nil {
+			m.state = chat.CopyAwaitsFile
+		}
 	}
 	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: qu.hist.CopyKey(chat.CopyID(id[:])), Value: m.encode()})
 }
@@ -72,8 +75,12 @@ func (qu *queue) markCopy(t *history.Tx, id bundle.ID, readable bool, rows []*hi
 // CopyState tells how far a message has come.
 func (qu *queue) CopyState(id chat.CopyID) (chat.CopyState, error) {
 	m, err := qu.markOf(id)
-	if err != nil || m.state != chat.CopyAwaitsFile {
+	if err != nil || m.row == (chat.MessageID{}) {
 		return m.state, err
+	}
+	rowKeptUntil := int64(m.day)*endedDay + int64(qu.Cfg.MaxTTL/time.Second) // at least; see archiveDone
+	if m.state == chat.CopyTaken && qu.Elapsed() >= rowKeptUntil {
+		return m.state, nil
 	}
 	r, err := qu.hist.Get(m.row)
 	switch {
@@ -146,10 +153,10 @@ func (ib *inbox) openAndMark(ctx context.Context, o *Opening, ev chat.Arrived, b
 	}
 	done := len(o.done)
 	accepted := len(o.msgs) + o.joints
-	rows := len(o.visible)
+	entries := len(o.entries)
 	ib.openMessage(ctx, o, ev, b)
 	if len(o.done) > done {
-		ib.queue.markCopy(o.T, ev.ID, len(o.msgs)+o.joints > accepted, o.visible[rows:])
+		ib.queue.markCopy(o.T, ev.ID, len(o.msgs)+o.joints > accepted, o.entries[entries:])
 	}
 }
 

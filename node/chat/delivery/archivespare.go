@@ -50,9 +50,9 @@ func (ib *inbox) openSpare(ctx context.Context, o *Opening, carrier bundle.ID, b
 	if b.Header.Kind == bundle.KindEpoch {
 		take = ib.takeSpareReport
 	}
-	rows := len(o.visible)
+	entries := len(o.entries)
 	if take(ctx, o, ev, b, key) {
-		ib.queue.markCopy(o.T, ev.ID, true, o.visible[rows:])
+		ib.queue.markCopy(o.T, ev.ID, true, o.entries[entries:])
 	}
 }
 

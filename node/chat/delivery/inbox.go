@@ -40,6 +40,7 @@ type Opening struct {
 	done     []chat.Arrived            // bundles to report as consumed
 	later    []chat.Arrived            // bundles to retry
 	visible  []*history.Record         // messages that users see, to be sorted by send time
+	entries  []*history.Record         // the messages' entries in the archive queue, also those that were there before
 	deferred []func() error            // work that refers to other messages, run after visible is stored
 	tallies  []func() error            // receipt summaries, applied after deferred
 	tallied  map[chat.MessageID]bool   // rows that tallies have changed

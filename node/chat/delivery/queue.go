@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -102,16 +101,33 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return err
 	}
 	r.Arch.Sum = qu.hist.Sum(r)
-	old, err := qu.hist.Known(m.Device, m.Inner.Sent)
+	entry, err := qu.repeatedEntry(o, r)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(o.visible, func(o *history.Record) bool { return o.From == r.From && o.SentMS == r.SentMS && r.Repeats(o) })
-	if i >= 0 || old != nil && r.Repeats(old) {
-		return nil // a duplicate, re-encrypted for another reader
+	if entry == nil {
+		entry = r
+		o.visible = append(o.visible, r)
 	}
-	o.visible = append(o.visible, r)
+	if entry.Arch != nil && !entry.Gone {
+		o.entries = append(o.entries, entry)
+	}
 	return nil
+}
+
+// repeatedEntry returns the entry that r duplicates, or nil. A message opens twice if it was
+// re-encrypted for another reader, or if its epoch arrives after its spare key.
+func (qu *queue) repeatedEntry(o *Opening, r *history.Record) (*history.Record, error) {
+	for _, old := range o.visible {
+		if old.From == r.From && old.SentMS == r.SentMS && r.Repeats(old) {
+			return old, nil
+		}
+	}
+	old, err := qu.hist.Known(r.From, uint64(r.SentMS))
+	if err != nil || old == nil || !r.Repeats(old) {
+		return nil, err
+	}
+	return old, nil
 }
 
 // takeCopy processes a message that this device received as the archive user. It is the

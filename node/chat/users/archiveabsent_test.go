@@ -24,6 +24,7 @@ type fakeFeed struct {
 	node    *node
 	archive *device
 	refuses atomic.Bool
+	always  atomic.Bool // it also collects while the archive is present
 
 	mu           sync.Mutex
 	messages     []bundle.Bundle
@@ -48,7 +49,7 @@ func (f *fakeFeed) KeepWithKey(_ context.Context, c chat.ArchiveCopy) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(c.Absent) == 0 {
+	if len(c.Absent) == 0 && !f.always.Load() {
 		return nil
 	}
 	if c.Key == nil {
