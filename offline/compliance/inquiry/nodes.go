@@ -31,7 +31,7 @@ const (
 	UnprovenSilent         = "silent"          // no list has come
 	UnprovenWaiting        = "waiting"         // listed messages have not come, or the archiver has not written them
 	UnprovenRemoved        = "removed"         // its certificate is revoked or has expired
-	UnprovenInterrupted    = "interrupted"     // there is more than one period
+	UnprovenInterrupted    = "interrupted"     // there is more than one period, counting those that a wrong clock leaves undated
 )
 
 // Coverage lists the nodes by name. It is empty if the archiver's node ran an earlier release.
@@ -41,7 +41,7 @@ func (c *Cast) Coverage(o compliance.Options) ([]Coverage, error) {
 	for _, p := range proofs {
 		v := Coverage{Node: p.ID, Name: p.Name, Proven: []Period{}}
 		for _, r := range p.Runs {
-			if r.From <= r.Until { // else the node's clock was behind
+			if r.From <= r.Until { // else the clocks of node and archive differ by more than its length
 				v.Proven = append(v.Proven, Period{time.Unix(r.From, 0).UTC(), time.Unix(r.Until, 0).UTC()})
 			}
 		}
@@ -54,7 +54,7 @@ func (c *Cast) Coverage(o compliance.Options) ([]Coverage, error) {
 			v.Why = UnprovenWaiting
 		case len(v.Proven) == 0:
 			v.Why = UnprovenSilent
-		case len(v.Proven) > 1:
+		case len(p.Runs) > 1:
 			v.Why = UnprovenInterrupted
 		}
 		out = append(out, v)

@@ -23,6 +23,8 @@ func TestCoverageNamesEveryNodeWithoutProof(t *testing.T) {
 		{Name: "complete", Runs: run(0, 5), Heard: true, Lacking: 2},
 		{Name: "complete", Runs: run(5, 9), Heard: true},
 		{Name: "complete", Heard: true}, // the archive's node has restarted, and its queue is not empty
+		{Name: "fast clock", Runs: run(0, 5)},
+		{Name: "fast clock", Runs: []compliance.Run{{Series: 1, First: 6, End: 9, From: 3606, Until: 9}}},
 		{Name: "hole", Runs: run(0, 5)},
 		{Name: "hole", Runs: run(6, 9)},
 		{Name: "lacking", Runs: run(0, 5), Lacking: 3},
@@ -49,7 +51,8 @@ func TestCoverageNamesEveryNodeWithoutProof(t *testing.T) {
 		got = append(got, line+" "+n.Why)
 	}
 	want := []string{
-		"complete: 0-9 ", "hole: 0-5 6-9 interrupted", "lacking: 0-5 waiting", "old: earlier_release", "queued: waiting", "revoked: 0-5 removed", "silent: silent",
+		"complete: 0-9 ", "fast clock: 0-5 interrupted", "hole: 0-5 6-9 interrupted",
+		"lacking: 0-5 waiting", "old: earlier_release", "queued: waiting", "revoked: 0-5 removed", "silent: silent",
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("coverage = %q, want %q", got, want)
