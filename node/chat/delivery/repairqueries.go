@@ -186,13 +186,16 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	rec := qs.stored(q.id)
 	moreUrgent := q.urgent && !rec.Urgent
 	if rec.Query != nil && !q.hurried && !moreUrgent {
-		if qs.Cfg.Agent.Explain(ctx, rec.Query.ID).Held {
+		if !qs.Cfg.Agent.Explain(ctx, rec.Query.ID).Held {
+			// The query has expired or was lost, or its answer is still on the way.
+			q.wake(now + repair.QueryPause.After(q.attempts))
+			rec.Query = nil
+			return qs.store(q.id, rec)
+		}
+		// A query from before a downtime of unknown length is replaced, since other nodes may have expired it.
+		if !qs.Cfg.Agent.Unaged(rec.Query.ID) {
 			return nil
 		}
-		// The query has expired or was lost, or its answer is still on the way.
-		q.wake(now + repair.QueryPause.After(q.attempts))
-		rec.Query = nil
-		return qs.store(q.id, rec)
 	}
 	active := qs.heard[q.id] > q.sealed
 	sample := !q.suspicious && !active && !q.urgent && !q.hurried && rec.Before == 0

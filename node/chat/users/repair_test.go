@@ -221,6 +221,31 @@ func TestAnAbsentReaderCostsOneQuery(t *testing.T) {
 	})
 }
 
+func TestAQueryIsReplacedOnceAfterAnUnknownDowntime(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		q.b.svc.Lock(q.one("B").user.id)
+		q.says("A", "report")
+		if n := q.notesMade(func() { q.meetFor(time.Hour) }); n != 1 {
+			t.Fatalf("%d notes for a reader who is logged out, want 1", n)
+		}
+		q.a.down()
+		q.rest(time.Hour)
+		q.a.change(func() {
+			for _, h := range q.a.held {
+				h.lacks = time.Hour
+			}
+		})
+		made := q.notesMade(func() {
+			q.a.up()
+			q.one("A").unlock()
+			q.meetFor(time.Hour)
+		})
+		if held := q.a.repairNotes(); made != 1 || held != 1 {
+			t.Errorf("%d notes made and %d held after the downtime, want 1 of each", made, held)
+		}
+	})
+}
+
 func TestAReceiptOutlastsAFullDisk(t *testing.T) {
 	withAndWithoutRepair(t, func(t *testing.T, p *pair) {
 		m := p.da.text(p.bob, "contact")
