@@ -176,6 +176,7 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 			return nil
 		}
 		s.listen()
+		s.post.correctAges(ctx)
 		for _, e := range s.post.drain() {
 			s.handle(ctx, e)
 		}

@@ -39,6 +39,8 @@ type post struct {
 	sent   *rate.Limiter
 	// lastSent is the purge record of the last note that was stored.
 	lastSent bundle.PurgeRecord
+	// unaged lists the statuses whose age is assumed.
+	unaged []bundle.ID
 
 	// Only the service's goroutine changes table and watched, so it reads them without mu.
 	mu      sync.Mutex
@@ -153,7 +155,10 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 	}
 	age := time.Duration(b.Hop.Age) * time.Second
 	if p.d.Agent.Unaged(id) {
-		age = max(age, r.assumedAge(p.d.Now()))
+		age = max(age, r.assumedAge(identity.NodeID(p.d.Key.Public())))
+		if r.Status != nil {
+			p.unaged = append(p.unaged, id)
+		}
 	}
 	r.made = time.Now().Add(-age)
 	for _, st := range p.d.Agent.Standings([]bundle.ID{id}) {
@@ -163,12 +168,27 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 }
 
 // assumedAge is the least age of a note that was stored through a downtime of unknown length. Other
-// nodes may have expired it, so all but a status are due for renewal.
-func (r *record) assumedAge(now time.Time) time.Duration {
-	if r.Status != nil {
-		return min(r.life, now.Sub(time.UnixMilli(r.Status.Number)))
+// nodes may have expired it, so it is due for renewal. Another gateway's status is no longer recent.
+func (r *record) assumedAge(self identity.NodeID) time.Duration {
+	if r.Status != nil && r.signer != self {
+		return recentFor
 	}
 	return r.life/2 + time.Second
+}
+
+// correctAges reads the statuses with an assumed age again, once the downtime has been counted.
+func (p *post) correctAges(ctx context.Context) {
+	if slices.ContainsFunc(p.unaged, p.d.Agent.Unaged) {
+		return
+	}
+	ids := p.unaged
+	p.unaged = nil
+	for _, id := range ids {
+		p.forget(id)
+		if r := p.read(ctx, id); r != nil {
+			p.keep(r)
+		}
+	}
 }
 
 func (p *post) keep(r *record) {
