@@ -134,7 +134,7 @@ func (n *member) assembleChat() (err error) {
 	n.typing = n.newTyping()
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
 	n.expiry = n.newExpiry()
-	n.tokens = apitoken.Open(n.home, n.chat, int64(n.cfg.FreeFloor()), n.expiry)
+	n.tokens = apitoken.Open(n.home, n.chat, int64(n.cfg.FreeFloor()), n.expiry, n.clock)
 	n.pocket = n.newPocket()
 	if n.bridge, err = tak.NewService(n.takDeps(), n.box.Editor); err != nil {
 		return err

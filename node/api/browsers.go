@@ -75,6 +75,7 @@ func (b *browsers) remember(r *httpd.Request) (any, error) {
 	}
 	s := sessionOf(r)
 	return nil, b.tokens.confirmed(r, in.Password, func() (id string, err error) {
+		b.followClock(s)
 		state := b.table.stateOf(s)
 		if id, err = b.tokens.store.Remember(r.Context(), r.User, in.Password, token, listen.Source(r.Request), state); err == nil {
 			b.table.setRemembered(s, id)
@@ -102,6 +103,7 @@ func (b *browsers) restore(r *http.Request) error {
 	if s.holder.known && s.holder != holderOf(r) {
 		return nil
 	}
+	b.followClock(s)
 	if !b.table.resumable(s) || b.forbiddenBy(s.id) != "" {
 		b.erase(grant.ID)
 		return nil
@@ -124,8 +126,8 @@ func (b *browsers) sessionOf(token string, g apitoken.Grant) *session {
 	now, was := b.table.now(), g.Browser
 	s := &session{
 		key: sha256.Sum256([]byte(token)), id: g.User, remembered: g.ID, saved: was, page: true, left: was.Locked, ended: make(chan struct{}),
-		used: now, expires: was.Expires, created: now.Add(min(0, was.Expires.Sub(now)-b.table.limit)),
-		input: now.Add(-max(now.Sub(was.Input), now.Sub(b.started))),
+		used: now, expires: was.End(), created: now.Add(min(0, was.Expires.Sub(now)-b.table.limit)),
+		input: now.Add(-max(now.Sub(was.Input), now.Sub(b.started))), confirmedEnd: was.ConfirmedEnd, unaged: !was.ConfirmedEnd.IsZero(),
 	}
 	if was.Watch {
 		s.watch = b.started.Add(watchLease)
@@ -136,9 +138,20 @@ func (b *browsers) sessionOf(token string, g apitoken.Grant) *session {
 	return s
 }
 
-// save writes a remembered session's state if it has changed enough.
+// followClock applies the node's time to a session, if that time is confirmed.
+func (b *browsers) followClock(s *session) {
+	if confirmed, ok := b.tokens.store.ConfirmedTime(); ok {
+		b.table.applyConfirmedTime(s, confirmed)
+	}
+}
+
+// save counts a downtime that has become known, and writes a remembered session's state if it has changed enough.
 func (b *browsers) save(s *session) {
-	if b == nil || s == nil || b.table.rememberedAs(s) == "" {
+	if b == nil || s == nil {
+		return
+	}
+	b.followClock(s) // also if it was forgotten after its return
+	if b.table.rememberedAs(s) == "" {
 		return
 	}
 	if b.forbiddenBy(s.id) != "" {
@@ -148,7 +161,8 @@ func (b *browsers) save(s *session) {
 	b.saving.Lock()
 	defer b.saving.Unlock()
 	state := b.table.stateOf(s)
-	if state.Locked == s.saved.Locked && state.Watch == s.saved.Watch && state.Input.Sub(s.saved.Input).Abs() < cmp.Or(b.table.lock/10, time.Hour) {
+	moved := max(state.Input.Sub(s.saved.Input).Abs(), state.ConfirmedEnd.Sub(s.saved.ConfirmedEnd).Abs())
+	if state.Locked == s.saved.Locked && state.Watch == s.saved.Watch && moved < cmp.Or(b.table.lock/10, time.Hour) {
 		return
 	}
 	s.saved = state
@@ -197,14 +211,38 @@ func (t *sessions) resumable(s *session) bool {
 		t.remember(s, errPageLocked)
 		return false
 	}
-	return now.Before(s.expires)
+	return t.timeLeft(s, now) > 0
+}
+
+// timeLeft returns the time until a session expires. The caller holds t.mu.
+func (t *sessions) timeLeft(s *session, now time.Time) time.Duration {
+	return t.limit - now.Sub(s.created)
+}
+
+// applyConfirmedTime dates a session's end by the node's confirmed time. The first call for a
+// restored session ages it by the downtime that the machine's clock has missed. That includes
+// input since the restart, which the lock would have prevented had the downtime been known.
+func (t *sessions) applyConfirmedTime(s *session, confirmed time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	if s.unaged {
+		missed := max(0, confirmed.Add(t.timeLeft(s, now)).Sub(s.confirmedEnd))
+		s.created = s.created.Add(-missed)
+		s.input = s.input.Add(-missed)
+		s.unaged = false
+	}
+	s.confirmedEnd = confirmed.Add(t.timeLeft(s, now))
 }
 
 func (t *sessions) stateOf(s *session) apitoken.Browser {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
-	state := apitoken.Browser{Expires: s.expires, Input: now.Round(0).Add(s.input.Sub(now)), Locked: t.idle(s, now), Watch: t.onWatch(s, now)}
+	state := apitoken.Browser{
+		Expires: now.Round(0).Add(t.timeLeft(s, now)), ConfirmedEnd: s.confirmedEnd,
+		Input: now.Round(0).Add(s.input.Sub(now)), Locked: t.idle(s, now), Watch: t.onWatch(s, now),
+	}
 	if s.holder.known {
 		state.Account = new(s.holder.account)
 	}

@@ -46,3 +46,39 @@ func TestRestartExtendsNoSession(t *testing.T) {
 		}
 	}
 }
+
+func TestConfirmedDowntimeAgesARestoredSessionOnce(t *testing.T) {
+	const lock = 30 * time.Minute
+	for _, c := range []struct {
+		name      string
+		off, lock time.Duration
+		confirmed bool // before the downtime
+		wantAlive bool
+	}{
+		{"a power dip", lock - time.Minute, lock, true, true},
+		{"locked", lock, lock, true, false},
+		{"not yet expired", defaultAbsolute - time.Minute, 0, true, true},
+		{"expired", defaultAbsolute + time.Minute, 0, true, false},
+		{"a first confirmation is no downtime", 0, lock, false, true},
+	} {
+		stopped := time.Now()
+		right := stopped.AddDate(0, 1, 0)
+		table := newSessions(func() time.Time { return stopped }, defaultIdle, defaultAbsolute, func(identity.UserID) {})
+		table.lock = c.lock
+		b := browsers{table: table, started: stopped}
+		s := &session{page: true, created: stopped, input: stopped}
+		reboot := func() { s = b.sessionOf("cookie", apitoken.Grant{Browser: table.stateOf(s)}) }
+		if c.confirmed {
+			table.applyConfirmedTime(s, right)
+		}
+		reboot() // into a run without a confirmed time
+		for range 2 {
+			reboot()
+			table.insert(s)
+			table.applyConfirmedTime(s, right.Add(c.off))
+			if got := table.alive(s); got != c.wantAlive {
+				t.Errorf("%s: alive = %v, want %v", c.name, got, c.wantAlive)
+			}
+		}
+	}
+}

@@ -42,6 +42,9 @@ type session struct {
 	watch      time.Time        // until when it is on watch, see watch.go
 	remembered string           // the id of its file, see browsers.go
 	saved      apitoken.Browser // what that file says
+
+	confirmedEnd time.Time // see apitoken.Browser.ConfirmedEnd
+	unaged       bool      // it was restored, and created and input may lack a downtime
 }
 
 // sessions is the table of logins. When a user's last session ends, onEmpty
@@ -198,7 +201,7 @@ func (t *sessions) sweep() {
 	for _, s := range over {
 		t.end(s)
 	}
-	for _, s := range t.all(func(s *session) bool { return s.remembered != "" }) {
+	for _, s := range t.all(func(s *session) bool { return s.remembered != "" || s.unaged }) {
 		t.save(s)
 	}
 }

@@ -67,6 +67,7 @@ type Store struct {
 	accounts Accounts
 	budget   space.Budget
 	expiry   *credentials.Expiry
+	clock    Clock // may be nil
 
 	mu      sync.Mutex
 	used    map[string]time.Time // since the node started
@@ -75,8 +76,8 @@ type Store struct {
 }
 
 // Open returns the tokens of a data directory. floor is the disk space to leave free.
-func Open(h *home.Home, accounts Accounts, floor int64, expiry *credentials.Expiry) *Store {
-	return &Store{dir: h.Place("tokens"), accounts: accounts, expiry: expiry, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
+func Open(h *home.Home, accounts Accounts, floor int64, expiry *credentials.Expiry, clock Clock) *Store {
+	return &Store{dir: h.Place("tokens"), accounts: accounts, expiry: expiry, clock: clock, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
 }
 
 // OnRevoke sets the function that ends the open requests of a revoked token.
@@ -107,7 +108,7 @@ func parse(raw []byte) (user identity.UserID, r record, ok bool) {
 }
 
 func (r record) view(id string) wire.Credential {
-	return wire.Credential{ID: id, Kind: r.kind(), Label: r.Label, Scope: r.Scope, Since: wire.At(r.Created), Expires: wire.At(r.Browser.Expires)}
+	return wire.Credential{ID: id, Kind: r.kind(), Label: r.Label, Scope: r.Scope, Since: wire.At(r.Created), Expires: wire.At(r.Browser.End())}
 }
 
 func derive(token, purpose string) [32]byte {
@@ -250,7 +251,7 @@ func (s *Store) list(user identity.UserID) (out []credentials.Credential, err er
 		}
 		raw, failed := os.ReadFile(s.path(id))
 		err = errors.Join(err, failed)
-		if owner, r, _ := parse(raw); r.Kind == wire.CredentialBrowser && time.Now().After(r.Browser.Expires) {
+		if owner, r, _ := parse(raw); r.Kind == wire.CredentialBrowser && s.expired(r.Browser) {
 			err = errors.Join(err, s.erase(id))
 		} else if owner == user { // a damaged one too, so that it can be removed
 			c := r.view(id)

@@ -2,6 +2,7 @@ package apitoken
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,37 @@ type Browser struct {
 	Locked  bool      `json:"locked"`
 	Watch   bool      `json:"watch"`
 	Account *uint32   `json:"account,omitempty"` // of a browser on this machine
+
+	// ConfirmedEnd is Expires by the node's confirmed time, or zero if the session has never had
+	// that time. Expires and Input are by the machine's clock, which may stop while it is off.
+	ConfirmedEnd time.Time `json:"confirmed_end,omitzero"`
+}
+
+// End returns the best known date of the session's expiry.
+func (b Browser) End() time.Time { return cmp.Or(b.ConfirmedEnd, b.Expires) }
+
+// A Clock is the node's clock for credentials.
+type Clock interface {
+	Now() time.Time
+	Corroborated() bool
+	Suspect() bool
+}
+
+// ConfirmedTime returns the node's time, and whether it is certain enough to count downtime by.
+func (s *Store) ConfirmedTime() (now time.Time, ok bool) {
+	if s.clock == nil || !s.clock.Corroborated() || s.clock.Suspect() {
+		return time.Time{}, false
+	}
+	return s.clock.Now(), true
+}
+
+// expired reports whether a browser's session is over by the machine's clock or the confirmed time.
+func (s *Store) expired(b Browser) bool {
+	if time.Now().After(b.Expires) {
+		return true
+	}
+	now, ok := s.ConfirmedTime()
+	return ok && !b.ConfirmedEnd.IsZero() && now.After(b.ConfirmedEnd)
 }
 
 // Remember checks the user's password and stores their keys under a session's token.
