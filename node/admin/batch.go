@@ -48,9 +48,12 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 	err = kdf.Series(ctx, len(in.People), func(ctx context.Context, i int) error {
 		p := in.People[i]
 		q := q
-		now := k.now()
 		q.User, q.Guest = newUserID(), p.Guest
-		join, err := k.newTicket(m, a, q, now, roundUpToMinute(now.Add(q.TTL)))
+		valid, err := k.validityOf(ctx, q.TTL, q.Guest)
+		if err != nil {
+			return err
+		}
+		join, err := newTicket(m, a, q, valid)
 		if err != nil {
 			return err
 		}

@@ -76,8 +76,8 @@ func TestWrongClockIssuesNothing(t *testing.T) {
 func TestNoLinkIsIssuedThatHasExpiredByTheNetworksTime(t *testing.T) {
 	h, _, _ := founded(t)
 	now := time.Now()
-	d := at(t, h, rightClock{now}).Deps
-	d.RenewalTime = func() time.Time { return now.Add(2 * linkTTL) }
+	d := at(t, h, stoppedClock{rightClock{now}}).Deps
+	d.DeviceTime = func() time.Time { return now.Add(2 * linkTTL) }
 	keys := New(d).keys
 	q := UserRequest{Name: "Bob", AdminPassword: []byte(adminPassword), Addrs: []string{"192.0.2.1:7410"}}
 	_, err := keys.InviteUser(t.Context(), q)

@@ -30,10 +30,6 @@ const linkTTL = 7 * 24 * time.Hour
 // link would be useless.
 var ErrLoopback = errors.New("this node is reachable from this machine only, so a link to it would lead nowhere; name an address with --address, or set gossip.listen")
 
-// errLinkExpired refuses a join link that is useless by a provisional time. That time cannot date
-// the link instead, or members could extend its life.
-var errLinkExpired = errors.New("this node's clock is so far behind the network's time that the link would already have expired; set it, or if it is right run outrider clock confirm, then try again")
-
 // A UserRequest describes a user to be added.
 type UserRequest struct {
 	Name          string
@@ -146,8 +142,11 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	} else if err := mayReplaceKeys(a, cmp.Or(k.Roster, q.Roster), q.User); err != nil {
 		return UserLink{}, err
 	}
-	now := k.now()
-	join, err := k.newTicket(m, a, q, now, roundUpToMinute(now.Add(ttl)))
+	valid, err := k.validityOf(ctx, ttl, q.Guest)
+	if err != nil {
+		return UserLink{}, err
+	}
+	join, err := newTicket(m, a, q, valid)
 	if err != nil {
 		return UserLink{}, err
 	}
@@ -200,49 +199,32 @@ func checkInvite(m *home.Membership, q UserRequest) (time.Duration, error) {
 	return ttl, nil
 }
 
-// roundUpToMinute rounds t up, because links store whole minutes and must not expire early.
-func roundUpToMinute(t time.Time) time.Time {
-	return t.Add(time.Minute - 1).Truncate(time.Minute)
-}
-
 // newTicket returns the content of a join link. The link's delegate key may certify one node
 // and one key of the invited user.
-func (k Keys) newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry time.Time) (deeplink.Join, error) {
+func newTicket(m *home.Membership, a home.Signer, q UserRequest, valid validity) (deeplink.Join, error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
 		return deeplink.Join{}, err
 	}
-	roles, end := identity.RoleUser|identity.RoleNode, expiry.Add(identity.ProvisionalGrace)
+	roles, end := identity.RoleUser|identity.RoleNode, valid.end.Add(identity.ProvisionalGrace)
 	if q.Guest { // a guest's access ends with the link, whenever the link is used
 		roles |= identity.RoleGuest
-		expiry = guestEnd(now, expiry)
-		end = expiry
-	}
-	if k.secondedTime != nil && !expiry.After(k.secondedTime()) {
-		return deeplink.Join{}, errLinkExpired
+		end = valid.end
 	}
 	delegate, err := identity.Issue(m.ID, a.Key, identity.Certificate{
 		Class: identity.ClassDelegate, Subject: q.User[:], Key: key.Public(), Roles: roles, Generation: q.Generation,
-		NotBefore: now.Add(-Backdate), NotAfter: end,
+		NotBefore: valid.begin, NotAfter: end,
 	})
 	if err != nil {
 		return deeplink.Join{}, err
 	}
 	j := deeplink.Join{
 		Network: m.ID, Name: m.Name, Admin: a.Cert, Delegate: delegate, DelegateSeed: key.Seed(),
-		Secret: m.Newest(), Addrs: q.Addrs, Expiry: expiry,
+		Secret: m.Newest(), Addrs: q.Addrs, Expiry: valid.end,
 	}
 	_, err = rand.Read(j.TicketID[:])
 	_, err2 := rand.Read(j.TicketSecret[:])
 	return j, errors.Join(err, err2)
-}
-
-// guestEnd returns the requested end of a guest's access, capped at the longest guest lease.
-func guestEnd(now, requested time.Time) time.Time {
-	if last := now.Add(identity.GuestLease - Backdate).Truncate(time.Minute); last.Before(requested) {
-		return last
-	}
-	return requested
 }
 
 // HostUser creates a user whose keys are stored on this node. The admin key certifies the user
@@ -263,7 +245,12 @@ func (k Keys) HostUser(ctx context.Context, q UserRequest, password []byte) (ide
 	now := k.now()
 	c := identity.Certificate{Generation: 1, NotBefore: now.Add(-Backdate), NotAfter: now.Add(roster.UserLease)}
 	if q.Guest {
-		c.Roles, c.NotAfter = identity.RoleGuest, guestEnd(now, now.Add(cmp.Or(q.TTL, linkTTL)))
+		valid, err := k.validityOf(ctx, cmp.Or(q.TTL, linkTTL), true)
+		if err != nil {
+			return identity.UserID{}, err
+		}
+		c.Roles = identity.RoleGuest
+		c.NotBefore, c.NotAfter = valid.begin, valid.end
 	}
 	u, err := certifyUser(m.ID, a, newUserID(), c)
 	if err != nil {

@@ -31,7 +31,8 @@ type Keys struct {
 	// Now dates invitations and certificates. If it is nil, the machine's clock does.
 	Now func() time.Time
 
-	secondedTime func() time.Time // Deps.RenewalTime; may be nil
+	clock           Clock            // of the running node; may be nil
+	provisionalTime func() time.Time // Deps.DeviceTime; may be nil
 }
 
 func (k Keys) now() time.Time {

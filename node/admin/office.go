@@ -83,7 +83,7 @@ func New(d Deps) *Office {
 		d.Pause = 5 * time.Second
 	}
 	o := &Office{Deps: d, Devices: &Devices{Deps: d}, wake: make(chan struct{}, 1)}
-	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret, Now: d.Clock.Now, secondedTime: d.RenewalTime}
+	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret, Now: d.Clock.Now, clock: d.Clock, provisionalTime: d.DeviceTime}
 	o.certifier = NewCertifier(CertifierDeps{
 		Roster: d.Roster, Network: d.Roster.Root().ID(), Now: d.Clock.Now, RenewalTime: d.RenewalTime, Elapsed: d.Elapsed, Certain: d.Clock.Trusted,
 		Publish: func(objects []roster.Object) error { return d.publish(objects...) },

@@ -40,11 +40,15 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	if err != nil {
 		return out, err
 	}
-	m, now := c.Home.Network(), c.Clock.Now() // decrypting the admin key may have rotated the network secret
+	valid, err := c.keys.validityOf(ctx, ttl, q.Guest)
+	if err != nil {
+		return out, err
+	}
+	m = c.Home.Network() // decrypting the admin key may have rotated the network secret
 	joins := make([]deeplink.Join, len(out.Names))
 	for i, name := range out.Names {
 		request.User = newUserID()
-		if joins[i], err = c.keys.newTicket(m, a, request, now, roundUpToMinute(now.Add(ttl))); err != nil {
+		if joins[i], err = newTicket(m, a, request, valid); err != nil {
 			return out, err
 		}
 		joins[i].User = name

@@ -33,7 +33,9 @@ func (c *Console) sessionRoutes() (t httpd.Table) {
 		Summary: "Log in to the admin page", Request: wire.AdminAct{}, Response: wire.AdminSession{},
 		Text: "Takes `admin_password`, over TLS or loopback, with `Origin` and `X-Outrider: 1`. It ends the previous session, " +
 			"sets a cookie, and returns `token`, `key`, `roles`, `network` and `lock_in_s`. `roles` lists some of `issue`, " +
-			"`revoke`, `config` and `federate`.",
+			"`revoke`, `config` and `federate`.\n\n" +
+			"Requests of the session may have `Outrider-Time`, the time by the client's own clock (RFC 3339). While the node's " +
+			"clock is not trusted, the lifetimes of join links and guests count from that time, if it is up to 400 days later.",
 	})
 	t.Handle("GET "+sessionPath, httpd.Public, c.current).Describe(httpd.Doc{
 		Summary: "Get the admin's session", Response: wire.AdminSession{},

@@ -189,7 +189,7 @@ func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http
 		if err != nil {
 			return err
 		}
-		c.serveAudited(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
+		c.serveAudited(w, asOperator(withBrowserTime(r), httpd.AdminPage), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
 	case bearer && (strings.HasPrefix(token, warden.TokenPrefix) || strings.HasPrefix(token, warden.ScopedTokenPrefix)):
 		return c.serveToken(w, r, next, token)
 	default:
@@ -233,6 +233,18 @@ func (c *Console) adminRemoved(admin identity.Certificate) bool {
 }
 
 type kindKey struct{}
+
+// timeHeader carries the time by the browser's own clock, in the format of RFC 3339.
+const timeHeader = "Outrider-Time"
+
+// withBrowserTime passes a valid timeHeader on to the handlers that date invitations.
+func withBrowserTime(r *http.Request) *http.Request {
+	t, err := time.Parse(time.RFC3339, r.Header.Get(timeHeader))
+	if err != nil {
+		return r
+	}
+	return r.WithContext(credentials.WithAdminTime(r.Context(), t))
+}
 
 // Kind tells whether Authenticate found an admin's session or token. It is 0 otherwise.
 func Kind(r *http.Request) httpd.Audience {

@@ -76,7 +76,7 @@ export async function call(method, path, body, code = '') {
   const isBlob = body instanceof Blob;
   const takesMinutes = isBlob || path === '/updates';
   const { token } = session;
-  const headers = new Headers({ 'X-Outrider': '1', 'Outrider-Idle': String(idleSeconds()) });
+  const headers = new Headers({ 'X-Outrider': '1', 'Outrider-Idle': String(idleSeconds()), 'Outrider-Time': new Date().toISOString() });
   if (token) headers.set('Outrider-Admin', token);
   if (code) headers.set('Outrider-Second', code.replace(/[^ -~]/g, '?'));
   if (body) headers.set('Content-Type', isBlob ? 'application/octet-stream' : 'application/json');
