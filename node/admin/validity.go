@@ -15,7 +15,7 @@ const maxBrowserLead = 400 * 24 * time.Hour
 
 // errLinkExpired refuses an invitation that is useless by a provisional time. That time cannot date
 // the invitation instead, or members could extend its life.
-var errLinkExpired = errors.New("this node's clock is so far behind the network's time that the invitation would already have expired; invite from the admin page on a device with the right time, or run outrider clock confirm with today's date and try again")
+var errLinkExpired = errors.New("this node's clock is so far behind the network's time that the invitation would already have expired; invite from the admin page on a device with the right time, or run `outrider clock confirm` with today's date and try again")
 
 // A validity is the period of a join link, or of a guest's access.
 type validity struct{ begin, end time.Time }
