@@ -213,6 +213,12 @@ func timesOf(root *Element) (at, start, stale time.Time) {
 	return cmp.Or(at, known), cmp.Or(start, known), cmp.Or(stale, known)
 }
 
+// Undated reports whether an event in XML has no valid time, so that ParseXML gives it the current one.
+func Undated(b []byte) bool {
+	root, err := ParseElement(b)
+	return err == nil && cmp.Or(parseTime(root.Attr("time")), parseTime(root.Attr("start")), parseTime(root.Attr("stale"))).IsZero()
+}
+
 // timeLayout is how ATAK writes times.
 const timeLayout = "2006-01-02T15:04:05.000Z"
 

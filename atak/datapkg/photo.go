@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"outrider/atak/cot"
 )
@@ -90,6 +91,10 @@ func Wrap(w io.Writer, uid, name string, r io.ReaderAt, size int64) error {
 	var markerUID string
 	marker, end := markerOf(r, size)
 	if e, ok := quickMarker(marker); ok {
+		if cot.Undated(marker) { // the current time would change the package's hash with each download
+			fixed := time.Unix(0, 0)
+			e.Time, e.Start, e.Stale = fixed, fixed, fixed
+		}
 		markerUID, size = e.UID, end
 		err = p.Add("marker.cot", markerUID, bytes.NewReader(e.XML()))
 	}

@@ -70,6 +70,14 @@ func TestQuickPictureTravelsAsItsPhoto(t *testing.T) {
 	}
 }
 
+func TestAnUndatedMarkerIsWrappedWithoutTheCurrentTime(t *testing.T) {
+	marker := strings.ReplaceAll(quick, "2026-", "year-")
+	file := "pixels" + marker + string([]byte{0, byte(len(marker))}) + markerSign
+	if got := wrapped(t, "a.jpg", []byte(file)); !strings.Contains(got["pic-1 1/marker.cot"], `time="1970-01-01T`) {
+		t.Errorf("%q", got)
+	}
+}
+
 func FuzzWrap(f *testing.F) {
 	f.Add("a.jpg", []byte("pixels"+quick+string([]byte{byte(len(quick) >> 8), byte(len(quick) & 0xff)})+markerSign))
 	f.Add("", []byte("\xff\xff"+markerSign))
