@@ -28,6 +28,8 @@ type Self struct {
 	// Kinds are the kinds of content that this program understands. They are
 	// published with each prekey.
 	Kinds identity.Kinds
+	// Node is the node that hosts the device, to be stated with each prekey; zero: none is stated.
+	Node identity.NodeID
 	// Elapsed is the time that the device has lived through: it goes on over
 	// restarts, and no setting of a clock moves it. Secrets age by it.
 	Elapsed func() time.Duration
@@ -129,7 +131,7 @@ func NewKeyring(v secret.Vault, r secret.Records, self Self, clock func() time.T
 	}
 	k.prekeys, err = prekey.Load(b.box.Box, r, age, prekey.Device{
 		Network: self.Network, TagKeys: self.TagKeys, ID: self.Device, Key: self.Key, NotAfter: self.NotAfter, MaxDelay: self.MaxDelay,
-		NoLastResort: self.NoLastResort, Kinds: self.Kinds,
+		NoLastResort: self.NoLastResort, Kinds: self.Kinds, Node: self.Node,
 	}, clock)
 	if err = errors.Join(err, k.epochs.load()); err != nil {
 		return nil, err

@@ -37,6 +37,7 @@ const (
 	DomainBroadcast     Domain = "broadcast"       // frame on a broadcast channel, by a node
 	DomainNetWord       Domain = "net-word"        // what a node says on a push-to-talk net, by the node
 	DomainKinds         Domain = "understands"     // what kinds of content a device understands, by the device
+	DomainNodeClaim     Domain = "hosted-by"       // the node that hosts a device, by the device
 	DomainLive          Domain = "live"            // what a device says in a call: its page's key, a pass, an order
 	DomainSpared        Domain = "spared"          // a key that a revocation does not mean, by its signer
 	DomainArchiveSigner Domain = "archive-signer"  // key that signs for an archive, by its reader
@@ -81,6 +82,8 @@ const (
 	LabelVersionHash   Label = "version-hash"     // SHA-256 prefix of a signed config
 	LabelSparedBy      Label = "spared-by"        // SHA-256 prefix of a revocation
 	LabelKindsOf       Label = "kinds-of"         // SHA-256 prefix of the prekey bundle that a list of kinds goes with
+	LabelNodeSalt      Label = "node-salt"        // SHA-256 prefix of the prekey bundle that a node claim goes with
+	LabelNodeOf        Label = "node-of"          // SHA-256 prefix of the node id in a node claim
 	LabelNetPageID     Label = "net-page-id"      // SHA-256 prefix of a page on a push-to-talk net
 	LabelNetCover      Label = "net-cover"        // SHA-256 prefix of a room's id: the key that hides its net's words
 	LabelDefaultRoom   Label = "default-room"     // SHA-256 prefix of a room that a policy names

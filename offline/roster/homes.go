@@ -2,6 +2,7 @@ package roster
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"outrider/mesh/identity"
 )
@@ -23,4 +24,33 @@ func (r *register) NodesOf(user identity.UserID) (out []identity.NodeID) {
 	}
 	slices.SortFunc(out, identity.NodeID.Compare)
 	return out
+}
+
+// A hostClaim is a device's statement of its node. The node is remembered once it has been found,
+// which happens under the roster's read lock.
+type hostClaim struct {
+	claim identity.NodeClaim
+	node  atomic.Pointer[identity.NodeID]
+}
+
+// hostOf returns the node that a device stated with its newest prekey. It returns zero if the
+// device stated none, or one whose certificate has not arrived.
+func (s *state) hostOf(id identity.DeviceID) identity.NodeID {
+	o := s.prekeys[id]
+	if o == nil {
+		o = s.lastResort[id]
+	}
+	if o == nil || o.host == nil {
+		return identity.NodeID{}
+	}
+	if node := o.host.node.Load(); node != nil {
+		return *node
+	}
+	for node := range s.nodes {
+		if o.host.claim.Names(node) {
+			o.host.node.Store(new(node))
+			return node
+		}
+	}
+	return identity.NodeID{}
 }

@@ -9,16 +9,18 @@ import (
 // maxParents is how many parent certificates, or notes, can travel with a control object.
 const maxParents = 3
 
-// readNotes reads the signed notes that accompany a control object. A prekey's note lists the
-// content kinds that its device understands. A revocation's note names a key that is not
-// revoked despite having a revoked id. Notes travel in the list of parent certificates, where
-// earlier releases ignore them.
+// readNotes reads the signed notes that accompany a control object. A prekey's notes list the
+// content kinds that its device understands, and state its node. A revocation's note names a key
+// that is not revoked despite having a revoked id. Notes travel in the list of parent certificates,
+// where earlier releases ignore them.
 func (r *Roster) readNotes(o *object, signer identity.PublicKey) {
 	switch o.Kind {
 	case KindPrekey, KindLastResort:
 		o.kinds = identity.FirstKinds // the default for a device that sends no list
 		for _, c := range o.parents {
-			if kinds, ok := identity.ReadKinds(r.root.ID(), signer, o.prekey, c.Leaf()); ok {
+			if claim, ok := identity.ReadNodeClaim(r.root.ID(), signer, o.prekey, c.Leaf()); ok {
+				o.host = &hostClaim{claim: claim}
+			} else if kinds, ok := identity.ReadKinds(r.root.ID(), signer, o.prekey, c.Leaf()); ok {
 				o.kinds = kinds
 			}
 		}

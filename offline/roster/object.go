@@ -66,8 +66,8 @@ func Certificate(chain identity.Chain) Object {
 	return o
 }
 
-// Prekey returns the object that publishes a prekey bundle, with the list of the
-// kinds of content that its device understands, if there is one.
+// Prekey returns the object that publishes a prekey bundle, with its device's notes, such as
+// the list of the kinds of content that it understands.
 func Prekey(p identity.PrekeyBundle, kinds ...identity.Certificate) Object {
 	o := Object{Kind: KindPrekey, Subject: p.Device[:], Number: uint64(p.Number), Body: p.Raw(), Chain: kinds}
 	if p.Number == 0 {
@@ -114,6 +114,7 @@ type object struct {
 	cert    identity.Certificate // the certificate kinds
 	prekey  identity.PrekeyBundle
 	kinds   identity.Kinds // that the device of prekey understands
+	host    *hostClaim     // nil unless the device of prekey states its node
 	profile profile
 	revoked revocation
 	spared  map[identity.PublicKey]bool // keys with an id in revoked that it does not mean

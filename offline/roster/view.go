@@ -60,6 +60,7 @@ type Device struct {
 	Prekey     *identity.PrekeyBundle // the newest known, possibly stale; nil if none has arrived
 	LastResort *identity.PrekeyBundle // nil if none has arrived
 	Kinds      identity.Kinds         // of content that it understands; see Understands
+	Node       identity.NodeID        // that hosts it, by its own statement; zero if unknown
 }
 
 // User returns one user, if nobody has revoked every certificate of theirs.
@@ -338,7 +339,7 @@ func (r *register) device(id identity.DeviceID) (Device, bool) {
 		return Device{}, false
 	}
 	leaf := chain.Leaf()
-	d := Device{ID: id, User: leaf.UserID(), Key: leaf.Key, Chain: chain, Kinds: r.state.kindsOf(id)}
+	d := Device{ID: id, User: leaf.UserID(), Key: leaf.Key, Chain: chain, Kinds: r.state.kindsOf(id), Node: r.state.hostOf(id)}
 	if o := r.state.prekeys[id]; o != nil {
 		p := o.prekey
 		d.Prekey = &p

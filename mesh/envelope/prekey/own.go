@@ -55,7 +55,8 @@ type Device struct {
 	MaxDelay time.Duration // the network's maximum delay D
 	// NoLastResort: the network has no long-lived prekeys. See lastResorts.
 	NoLastResort bool
-	Kinds        identity.Kinds // of content that the device understands
+	Kinds        identity.Kinds  // of content that the device understands
+	Node         identity.NodeID // that hosts the device; zero: it is not stated
 }
 
 // Own are a device's own prekeys: their numbers, and the tags under which epochs

@@ -11,6 +11,15 @@ import (
 type Publication struct {
 	Prekey identity.PrekeyBundle
 	Kinds  identity.Certificate
+	Node   *identity.Certificate // the device's statement of its node; nil if it makes none
+}
+
+// Notes returns the signed notes that travel with the bundle.
+func (p Publication) Notes() []identity.Certificate {
+	if p.Node == nil {
+		return []identity.Certificate{p.Kinds}
+	}
+	return []identity.Certificate{p.Kinds, *p.Node}
 }
 
 // Publications returns the prekey bundles that [Own.Current] returns, each with its list of
@@ -35,7 +44,7 @@ func (ps *Own) Publications() ([]Publication, error) {
 	return out, nil
 }
 
-// Publication adds the list of kinds to one of this device's prekey bundles.
+// Publication adds the list of kinds and the node to one of this device's prekey bundles.
 func (ps *Own) Publication(bundle []byte) (p Publication, err error) {
 	if p.Prekey, err = identity.ParsePrekey(bundle); err != nil {
 		return p, fmt.Errorf("envelope: publish prekey: %w", err)
@@ -43,6 +52,14 @@ func (ps *Own) Publication(bundle []byte) (p Publication, err error) {
 	if p.Kinds, err = identity.SignKinds(ps.device.Network, ps.device.Key, p.Prekey, ps.device.Kinds); err != nil {
 		return p, fmt.Errorf("envelope: publish prekey: %w", err)
 	}
+	if ps.device.Node.IsZero() {
+		return p, nil
+	}
+	claim, err := identity.SignNodeClaim(ps.device.Network, ps.device.Key, p.Prekey, ps.device.Node)
+	if err != nil {
+		return p, fmt.Errorf("envelope: publish prekey: %w", err)
+	}
+	p.Node = &claim
 	return p, nil
 }
 
