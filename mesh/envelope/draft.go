@@ -103,7 +103,7 @@ func (t *epochTable) nextKey(e *epoch, live bool) (position, key, error) {
 	at, message := e.member(e.slot).at(live, b.at), b.keys[0]
 	b.keys[0] = key{}
 	b.keys, b.at = b.keys[1:], b.at+1
-	e.most = max(e.most, int(b.at))
+	e.noteIndex(at)
 	return at, message, nil
 }
 

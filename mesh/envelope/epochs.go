@@ -23,7 +23,7 @@ func (k *Keyring) EpochFor(c ConversationID, members []Member) (EpochID, bool) {
 	return e.id, true
 }
 
-// Newest returns the newest epoch in use of a conversation, due or not.
+// Newest returns the newest epoch in use of a conversation, due or not. One on standby is not in use yet.
 func (k *Keyring) Newest(c ConversationID) (EpochID, bool) {
 	k.lock()
 	defer k.mu.Unlock()
@@ -59,9 +59,9 @@ func (t *epochTable) lineage(id EpochID) (out []*epoch) {
 		return nil
 	}
 	es := t.conversations[e.op.Conversation]
-	needs := TransportParent // any epoch before; TransportSubtree: the last with a tree
+	needs := TransportParent // any epoch before; TransportSubtree: the last with a tree that fits
 	for _, o := range slices.Backward(es[:slices.Index(es, e)+1]) {
-		if needs == TransportSubtree && !o.op.dealt() {
+		if needs == TransportSubtree && !(o.op.dealt() && o.keptWithin(out[len(out)-1].roster)) {
 			continue
 		}
 		out = append(out, o)
@@ -85,10 +85,13 @@ func (k *Keyring) Info(id EpochID) (EpochInfo, bool) {
 
 func (t *epochTable) info(e *epoch) EpochInfo {
 	group, _ := e.op.group() // it was read when the epoch was opened
+	due := t.due(e)
 	return EpochInfo{
 		ID: e.id, Conversation: e.op.Conversation, Group: group, Issuer: e.op.Issuer, Sent: e.op.Sent,
-		Members: slices.Clone(e.roster), Slot: e.slot, Age: t.age.Since(e.learned), Due: t.due(e), Superseded: e.superseded != 0,
+		Members: slices.Clone(e.roster), Slot: e.slot, Age: t.age.Since(e.learned), Due: due, Superseded: e.superseded != 0,
 		Large: e.op.Kind == OpLarge, Border: e.op.Border, Kind: e.op.Kind, Unused: e.pending,
+		Worn: due || t.aged(e) >= RenewalAge, Reset: e.refresh, HasSuccessor: t.hasSuccessor(e), Positions: e.mostLive,
+		Stale: t.age.Lived(e.learned) >= RefreshAge+t.self.MaxDelay,
 	}
 }
 
@@ -143,18 +146,6 @@ func (t *epochTable) markRefresh(e *epoch) error {
 	return t.putRecord(e)
 }
 
-// newest is the newest epoch in use of a conversation. One started here
-// counts only when something was drafted in it.
-func (t *epochTable) newest(c ConversationID) *epoch {
-	es := t.conversations[c]
-	for i := len(es) - 1; i >= 0; i-- {
-		if !es[i].pending {
-			return es[i]
-		}
-	}
-	return nil
-}
-
 // due reports whether an epoch should be replaced.
 func (t *epochTable) due(e *epoch) bool {
 	if e.refresh || t.aged(e) >= RefreshAge {
@@ -171,6 +162,8 @@ const maxTurns = 32
 
 // OthersFirst tells whether replacing an epoch that is due by age or use can still be left to the
 // members before this one. It is due for all at once; a turn is a minute, or two messages of each.
+//
+// Deprecated: make the next epoch ahead, with EpochOptions.Standby.
 func (k *Keyring) OthersFirst(id EpochID) bool {
 	k.lock()
 	defer k.mu.Unlock()
@@ -194,21 +187,25 @@ func (t *epochTable) aged(e *epoch) time.Duration {
 }
 
 // messages counts the messages of an epoch as far as they are known here. In a large one
-// it is the most of one device, of those that were heard since the start.
+// it is the most of one device, of those that were heard since the start. Live positions count
+// only in a direct conversation.
 func (t *epochTable) messages(e *epoch) (n int) {
 	if e.op.Kind == OpLarge {
 		return e.most
 	}
+	// Keys that are set aside have not been used.
+	mail, live := -len(e.out[0].keys), -len(e.out[1].keys)
 	for slot := range e.roster {
 		c := e.member(slot)
 		if c.load(t.box) == nil {
-			n += int(c.mail.next) + int(c.live.next)
+			mail += int(c.mail.next)
+			live += int(c.live.next)
 		}
 	}
-	for _, b := range e.out {
-		n -= len(b.keys) // set aside, not used
+	if e.op.ofGroup() {
+		return mail
 	}
-	return n
+	return mail + live
 }
 
 // supersede notes since when older epochs of a conversation are out of use;
@@ -246,6 +243,11 @@ func (k *Keyring) Sweep() error {
 func (t *epochTable) sweep() error {
 	if err := t.sweepOnce(); err != nil {
 		return err
+	}
+	for c := range t.conversations {
+		if err := t.supersede(c); err != nil { // a standby may have ended
+			return err
+		}
 	}
 	for _, e := range t.byID {
 		if t.expired(e) {

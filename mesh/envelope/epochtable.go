@@ -46,10 +46,20 @@ type epoch struct {
 	refresh    bool   // must be replaced regardless of its age
 
 	most        int             // the most messages that any one device has sent or received in this epoch since loading
+	mostLive    int             // the same for live positions
 	tag, header key             // keys for bundle tags and for message headers
 	members     map[int]*chains // each member's key chains, by slot; filled on demand
 	out         [2]block        // the indexes reserved for sending, in this device's message chain and its live-position chain
 	used        [2]used         // for the same two chains, the stored limits below which indexes may have been used
+}
+
+// noteIndex records that a message or a live position was sent or opened at a place of a chain.
+func (e *epoch) noteIndex(at position) {
+	if at.live() {
+		e.mostLive = max(e.mostLive, int(at.counter())+1)
+	} else {
+		e.most = max(e.most, int(at.counter())+1)
+	}
 }
 
 func (e *epoch) binding() binding { return binding{e.hash, e.header} }

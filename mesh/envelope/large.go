@@ -37,6 +37,8 @@ type LargeOptions struct {
 	// Warm maps a device to the current epoch of the caller's direct conversation with that
 	// device. Every member of that direct epoch must be a recipient of the new epoch too.
 	Warm map[identity.DeviceID]EpochID
+	// Deal makes the start cold, so that it deals a key tree, even if another transport is cheaper.
+	Deal bool
 }
 
 // A Start holds everything that must be sent for a large group's epoch before the first Draft.
@@ -127,7 +129,11 @@ func (k *Keyring) prepareLarge(to []Recipient, opts LargeOptions) (*starting, *p
 	if err := k.epochs.makeRoom(op, ros); err != nil {
 		return nil, nil, err
 	}
-	p := k.epochs.plan(op.Conversation, ros, to, opts.Warm)
+	p := &plan{transport: TransportCold, cold: to}
+	if !opts.Deal {
+		p = k.epochs.plan(op.Conversation, ros, to, opts.Warm)
+	}
+	k.epochs.planStandby(&op, opts.Standby)
 	op.Transport, op.Aged = p.transport, uint32(p.aged/time.Second)
 	if op.dealt() {
 		rand.Read(p.tree[:])
@@ -145,12 +151,17 @@ func (k *Keyring) prepareLarge(to []Recipient, opts LargeOptions) (*starting, *p
 }
 
 // plan chooses the cheapest transports. If the group's newest epoch is due for a refresh of its
-// keys, plan chooses a cold start, so that leaked keys are useless after RefreshAge.
+// keys, plan chooses a cold start, so that leaked keys are useless after RefreshAge. A removal
+// may still use a key tree, which has an age of its own.
 func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map[identity.DeviceID]EpochID) *plan {
 	cold := &plan{transport: TransportCold, cold: to}
 	newest := t.newest(c)
+	dealt, tree := t.usableTree(c, ros)
 	if newest != nil && t.due(newest) {
-		return cold
+		cheapRemoval := dealt != nil && !newest.refresh && !newest.roster.within(ros)
+		if !cheapRemoval {
+			return cold
+		}
 	}
 	p := &plan{transport: TransportWarm}
 	if newest != nil {
@@ -158,8 +169,8 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 	}
 	if newest != nil && !t.spent(newest) && newest.roster.within(ros) {
 		p = &plan{transport: TransportParent, from: newest, aged: t.aged(newest)}
-	} else if e, tree := t.usableTree(c, ros); e != nil {
-		p = &plan{transport: TransportSubtree, from: e, tree: tree, aged: t.aged(e)}
+	} else if dealt != nil {
+		p = &plan{transport: TransportSubtree, from: dealt, tree: tree, aged: t.aged(dealt)}
 	} else if newest != nil && !t.spent(newest) {
 		p.transport, p.from = TransportPairs, newest
 	}
@@ -182,26 +193,6 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 		p.transport, p.from = TransportWarm, nil
 	}
 	return p
-}
-
-// usableTree returns the newest epoch with a key tree, and the tree's master key. It returns
-// nil if this device lacks the master key, if another device that has it is not in the new
-// roster, or if that epoch is too old or must be replaced.
-func (t *epochTable) usableTree(c ConversationID, ros roster) (*epoch, key) {
-	for _, e := range slices.Backward(t.conversations[c]) {
-		if e.pending || !e.op.dealt() {
-			continue
-		}
-		removed := func(slot uint16) bool { return int(slot) >= len(e.roster) || !ros.has(e.roster[slot]) }
-		if e.refresh || t.spent(e) || t.aged(e) >= RefreshAge || removed(uint16(e.roster.slot(e.op.Issuer))) || slices.ContainsFunc(e.op.Holders, removed) {
-			break
-		}
-		if tree, err := t.treeKey(e, wholeTree); err == nil {
-			return e, tree
-		}
-		break
-	}
-	return nil, key{}
 }
 
 // step returns the message body that starts the epoch for the members of an earlier one.

@@ -14,16 +14,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A company is devices of a user each. The second is a holder of every tree.
+// A company is devices of a user each. By default the second is a holder of every tree.
 type company struct {
 	*world
 	all    []*node
 	in     []*node
 	direct map[*node]EpochID // of the first with others
+
+	holder  int           // index in all, for the next tree
+	standby time.Duration // of the next epoch
 }
 
 func newCompany(t fataler, n int) *company {
-	c := &company{world: newWorld(t), direct: map[*node]EpochID{}}
+	c := &company{world: newWorld(t), direct: map[*node]EpochID{}, holder: 1}
 	for i := range n {
 		d := c.node(byte(i/200), byte(i%200))
 		d.self.User = identity.UserID{byte(i >> 8), byte(i), 1}
@@ -64,7 +67,10 @@ func (n *node) sealStart(e EpochID, body []byte) mail {
 // issue starts an epoch for those who are in, and puts it into use.
 func (c *company) issue(by *node) sent {
 	c.t.Helper()
-	opts := LargeOptions{EpochOptions{Header: headerFunc, Group: squad}, []identity.UserID{c.all[1].self.User}, map[identity.DeviceID]EpochID{}}
+	opts := LargeOptions{
+		EpochOptions: EpochOptions{Header: headerFunc, Group: squad, Standby: c.standby}, Deal: c.standby > 0,
+		Holders: []identity.UserID{c.all[c.holder].self.User}, Warm: map[identity.DeviceID]EpochID{},
+	}
 	var to []Recipient
 	for _, n := range c.in {
 		if n != by {

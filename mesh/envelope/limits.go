@@ -49,6 +49,9 @@ const (
 const (
 	// MaxJump is how far beyond the last message of a chain an index may lie.
 	MaxJump = format.MaxJump
+	// MaxLiveJump replaces MaxJump for live positions in a group, which do not end its epoch. It is
+	// RenewalAge at one position in two seconds.
+	MaxLiveJump = 1 << 18
 	// MaxGaps is the number of message keys kept for messages of one chain
 	// that others overtook.
 	MaxGaps = 2000
@@ -74,7 +77,7 @@ const (
 	RefreshAge      = 7 * 24 * time.Hour
 	RefreshMessages = 1000
 	// radioMessages replaces RefreshMessages over packet radios, where the wraps of a squad can take
-	// an hour. With the turns of OthersFirst it stays below MaxJump.
+	// an hour. It is below MaxJump.
 	radioMessages                = 4000
 	radioTurn, radioTurnMessages = time.Hour, 30
 	// DefaultMaxDelay is the maximum delay of the network preset "standard".

@@ -74,6 +74,10 @@ type Op struct {
 	Holders []uint16 // slots that get the whole tree
 	// Border is set if the conversation is with another network: see border.go.
 	Border identity.NetworkID
+	// Replaces is the epoch that was in use when this one was made ahead of need. That epoch serves
+	// for Standby seconds more: see standby.go.
+	Replaces EpochID
+	Standby  uint32
 }
 
 type wireOp struct {
@@ -91,6 +95,8 @@ type wireOp struct {
 	Aged         uint32   `cbor:"12,keyasint,omitempty"`
 	Holders      []uint16 `cbor:"13,keyasint,omitempty"`
 	Border       []byte   `cbor:"14,keyasint,omitempty"`
+	Replaces     []byte   `cbor:"15,keyasint,omitempty"`
+	Standby      uint32   `cbor:"16,keyasint,omitempty"`
 }
 
 const maxOpBody = 2048
@@ -101,7 +107,7 @@ func (o Op) encode() ([]byte, error) {
 	}
 	w := wireOp{
 		Suite: Suite, Kind: uint64(o.Kind), Conversation: o.Conversation[:], Issuer: o.Issuer[:], Nonce: o.Nonce[:],
-		Sent: o.Sent, Transport: uint64(o.Transport), Body: o.Body, Aged: o.Aged, Holders: o.Holders,
+		Sent: o.Sent, Transport: uint64(o.Transport), Body: o.Body, Aged: o.Aged, Holders: o.Holders, Standby: o.Standby,
 	}
 	for _, p := range o.Parents {
 		w.Parents = append(w.Parents, p[:])
@@ -114,6 +120,9 @@ func (o Op) encode() ([]byte, error) {
 	}
 	if !o.Border.IsZero() {
 		w.Border = o.Border[:]
+	}
+	if o.madeAhead() {
+		w.Replaces = o.Replaces[:]
 	}
 	return identity.Marshal(w)
 }
@@ -132,7 +141,7 @@ func ParseOp(raw []byte) (Op, error) {
 	}
 	o := Op{
 		Kind: OpKind(w.Kind), Conversation: ConversationID(w.Conversation), Issuer: identity.DeviceID(w.Issuer),
-		Nonce: [16]byte(w.Nonce), Sent: w.Sent, Transport: Transport(w.Transport), Body: w.Body, Aged: w.Aged, Holders: w.Holders,
+		Nonce: [16]byte(w.Nonce), Sent: w.Sent, Transport: Transport(w.Transport), Body: w.Body, Aged: w.Aged, Holders: w.Holders, Standby: w.Standby,
 	}
 	for _, p := range w.Parents {
 		o.Parents = append(o.Parents, [32]byte(p))
@@ -144,6 +153,7 @@ func ParseOp(raw []byte) (Op, error) {
 		o.Commit = [32]byte(w.Commit)
 	}
 	copy(o.Border[:], w.Border)
+	copy(o.Replaces[:], w.Replaces)
 	return o, nil
 }
 
@@ -153,6 +163,7 @@ func (w wireOp) wellFormed() bool {
 		(w.RosterHash == nil || len(w.RosterHash) == 32) &&
 		(w.Commit == nil || len(w.Commit) == 32 && [32]byte(w.Commit) != [32]byte{}) &&
 		(w.Border == nil || len(w.Border) == 32 && [32]byte(w.Border) != [32]byte{}) &&
+		(w.Replaces == nil || len(w.Replaces) == len(EpochID{}) && EpochID(w.Replaces) != EpochID{}) &&
 		len(w.Body) <= maxOpBody && len(w.Parents) <= MaxOpParents && len(w.Holders) <= MaxHolders &&
 		!slices.ContainsFunc(w.Parents, func(p []byte) bool { return len(p) != 32 })
 }

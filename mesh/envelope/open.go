@@ -114,7 +114,7 @@ func (a *attempt) run() (*Opened, error) {
 func (a *attempt) ahead() (*Opened, error) {
 	k, r, c := a.keyring, a.ratchet, a.at.counter()
 	switch {
-	case c-r.next > MaxJump:
+	case c-r.next > a.maxJump():
 		return nil, fmt.Errorf("envelope: open: %w", ErrTooFarAhead)
 	case k.gaps.unaccepted >= maxUnaccepted:
 		return nil, fmt.Errorf("envelope: open: %w", ErrBusy)
@@ -126,7 +126,7 @@ func (a *attempt) ahead() (*Opened, error) {
 	}
 	r.advance(c, passed, next, k.age.Now)
 	r.gaps[c] = &gap{key: message, since: k.age.Now, opened: true, seen: []digest{o.digest}}
-	a.epoch.most = max(a.epoch.most, int(c)+1)
+	a.epoch.noteIndex(a.at)
 	a.chains.dirty = true
 	a.chains.version++
 	k.gaps.unaccepted++
@@ -136,6 +136,14 @@ func (a *attempt) ahead() (*Opened, error) {
 		}
 	}
 	return o, nil
+}
+
+// maxJump returns how far beyond its chain the message may lie.
+func (a *attempt) maxJump() uint32 {
+	if a.at.live() && a.epoch.op.ofGroup() {
+		return MaxLiveJump
+	}
+	return MaxJump
 }
 
 // gap returns the gap that the message would fill, nil if there is none. The

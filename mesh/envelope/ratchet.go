@@ -29,10 +29,15 @@ type gap struct {
 	seen   []digest
 }
 
-// seek derives the keys up to a counter that is not below next.
+// seek derives the keys up to a counter that is not below next. passed has the message keys of
+// the last MaxGaps counters before it.
 func (r *ratchet) seek(counter uint32) (passed []key, message, next key) {
 	next = r.key
 	for c := r.next; c < counter; c++ {
+		if counter-c > MaxGaps {
+			next = next.next()
+			continue
+		}
 		var m key
 		m, next = next.step()
 		passed = append(passed, m)
@@ -47,10 +52,9 @@ func (r *ratchet) advance(counter uint32, passed []key, next key, now int64) {
 	if r.gaps == nil {
 		r.gaps = map[uint32]*gap{}
 	}
-	if over := len(passed) - MaxGaps; over > 0 {
-		r.lose(Range{From: r.next, To: r.next + uint32(over) - 1})
-		r.next += uint32(over)
-		passed = passed[over:]
+	if first := counter - uint32(len(passed)); first > r.next {
+		r.lose(Range{From: r.next, To: first - 1})
+		r.next = first
 	}
 	for i, k := range passed {
 		r.gaps[r.next+uint32(i)] = &gap{key: k, since: now}

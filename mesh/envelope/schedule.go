@@ -89,8 +89,11 @@ func (e epochKeys) chainStart(d identity.DeviceID, live bool) key {
 
 // step splits a chain key into the key of its message and the next chain key.
 func (k key) step() (message, next key) {
-	return key(identity.MAC(k, identity.LabelChainMessage)), key(identity.MAC(k, identity.LabelChainNext))
+	return key(identity.MAC(k, identity.LabelChainMessage)), k.next()
 }
+
+// next is step without the message key.
+func (k key) next() key { return key(identity.MAC(k, identity.LabelChainNext)) }
 
 func (k key) messagePurge() PurgeKey {
 	p := k.derive(identity.LabelMessagePurge)

@@ -35,6 +35,9 @@ type EpochOptions struct {
 	Group identity.Conversation
 	// Border is set if the conversation is with another network.
 	Border identity.NetworkID
+	// Standby makes a group's epoch ahead of need: the one in use goes on serving for so long, at
+	// most MaxStandby. It does not if the new epoch has a member more.
+	Standby time.Duration
 
 	// ReplyKeys makes StartEpoch attach a reply key of 1.2 kB to each wrap.
 	//
@@ -70,6 +73,11 @@ type EpochInfo struct {
 	Superseded   bool          // a newer one is in use
 	Large        bool          // of StartLarge
 	Unused       bool          // started here and never written in: its wraps may not all be out
+	Worn         bool          // Due, or soon to be: time to make the next one ahead
+	Reset        bool          // Due whatever its age and use: nothing more may be sent in it
+	Stale        bool          // so old that the other members may have destroyed it
+	HasSuccessor bool          // it is in use only while a later one is on standby
+	Positions    int           // the longest live chain seen since the keyring was loaded
 
 	// What only OpenEpoch fills in.
 	Known    bool         // it was held already
@@ -174,6 +182,7 @@ func (k *Keyring) prepare(to []Recipient, opts EpochOptions) (*starting, error) 
 		return nil, err
 	}
 	op.Transport = TransportCold
+	k.epochs.planStandby(&op, opts.Standby)
 	return k.draw(op, ros, to)
 }
 

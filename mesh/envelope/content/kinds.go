@@ -74,6 +74,10 @@ const (
 	// messages a reader lacks.
 	KindRepair format.Type = 31
 
+	// KindKeysAhead means that the device makes a room's keys in the background when it is its
+	// turn, and opens a live position up to envelope.MaxLiveJump ahead.
+	KindKeysAhead format.Type = 32
+
 	TypeShortFix format.Type = 23 // a live Location in fewer bytes: see Shorten
 	TypeSaved    format.Type = 27 // Saved: a version of a saved file or text
 )
@@ -87,7 +91,7 @@ var Understood = withFileKinds(
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
 	uint64(KindBorder), uint64(KindArchiveFeed), uint64(KindReports), uint64(KindAbsentArchive),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
-	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact), uint64(KindRepair),
+	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact), uint64(KindRepair), uint64(KindKeysAhead),
 )
 
 // maxSeconds is the longest duration that a body can hold, in seconds.

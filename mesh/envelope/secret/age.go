@@ -19,6 +19,9 @@ type Age struct {
 	Step  time.Duration // the most that one Tick adds
 	lived int64         // the lived time at the last Tick, in seconds
 	saved int64         // the value of Now in the stored record
+
+	// The last Tick that was cut to Step left out so many seconds, and began at this age. Neither is stored.
+	leftOut, leftOutAt int64
 }
 
 // ageRecord is the record that stores Now and the lived time, in seconds, 8 bytes each. Earlier
@@ -57,7 +60,11 @@ func (a *Age) Tick(lived time.Duration) {
 	if step <= 0 {
 		return
 	}
-	a.Now += min(step, int64(a.Step/time.Second))
+	counted := min(step, int64(a.Step/time.Second))
+	if counted < step {
+		a.leftOut, a.leftOutAt = step-counted, a.Now
+	}
+	a.Now += counted
 	a.lived += step
 }
 
@@ -66,6 +73,14 @@ func (a *Age) After(d time.Duration) int64 { return a.Now + int64(d/time.Second)
 
 // Since returns the time that has passed since the device had the given age.
 func (a *Age) Since(earlier int64) time.Duration { return time.Duration(a.Now-earlier) * time.Second }
+
+// Lived is Since, with all of the last period that counted only as Step.
+func (a *Age) Lived(earlier int64) time.Duration {
+	if earlier > a.leftOutAt {
+		return a.Since(earlier)
+	}
+	return a.Since(earlier - a.leftOut)
+}
 
 // Save stores the age, unless the stored record is recent.
 func (a *Age) Save(r Records) error {
