@@ -77,6 +77,7 @@ type inbox struct {
 	board         *epochs.Board
 	arch          *epochs.Archive
 	epochs        *epochs.Epochs
+	issuer        *epochs.Issuer
 	replyKeys     *epochs.ReplyKeys
 	oneSecret     *epochs.OneSecret
 	rooms         *rooms.Rooms
@@ -125,6 +126,7 @@ func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
 // bundles and re-encrypting for new devices.
 func (ib *inbox) FollowRooms(ctx context.Context) {
 	for !ib.hist.Closed() && ib.rooms.Changed() {
+		ib.issuer.Changed()
 		ib.announceRemovals(ctx)
 		ib.marks.FollowRooms(ctx)
 		ib.shares.endOutside(ctx)
@@ -369,6 +371,9 @@ func (ib *inbox) epochOpened(ctx context.Context, o *Opening, info envelope.Epoc
 	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
 		ib.epochs.NoteTags(o.T, info.ID)
 		o.T.Finally(ib.watch)
+	}
+	if !info.Known && info.Group.Kind == chat.KindRoom {
+		ib.issuer.Changed()
 	}
 	if !info.Known {
 		ib.rooms.NoteEpoch(o.T, info)

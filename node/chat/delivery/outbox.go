@@ -75,6 +75,7 @@ type outbox struct {
 	board       *epochs.Board
 	arch        *epochs.Archive
 	epochs      *epochs.Epochs
+	issuer      *epochs.Issuer
 	rooms       *rooms.Rooms
 	remarks     *talk.Remarks
 	marks       *talk.Marks
@@ -282,6 +283,9 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	}
 	if ob.remarks.Holds(r, others) || ob.awaitsMembers(r) || ob.arch.Holds(r) {
 		return false, ob.setState(ctx, r, chat.StateWaiting, "")
+	}
+	if ob.issuer.Awaits(r) {
+		return false, nil
 	}
 	epoch, err := ob.epochAmong(ctx, r, others)
 	if err == nil {

@@ -178,7 +178,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 
 func (u *Parts) buildSending(own history.Owner) {
 	u.Outbox = &outbox{
-		Owner: own, hist: u.Hist, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
+		Owner: own, hist: u.Hist, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs, issuer: u.Issuer,
 		rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks, changes: u.Changes, rules: u.Rules, screens: u.Screens,
 		undelivered: u.Undelivered, lifetimes: u.Lifetimes, tellsFetches: map[identity.DeviceID]bool{},
 	}
@@ -237,7 +237,7 @@ func (u *Parts) buildReceiving(own history.Owner) {
 	u.buildRepairs(own)
 	u.Inbox = &inbox{
 		Owner: own, watched: u.Epochs.Watched, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board, arch: u.Arch,
-		epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
+		epochs: u.Epochs, issuer: u.Issuer, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, holds: u.Holds, files: u.Files,
 		lifetimes: u.Lifetimes, outbox: u.Outbox, progress: u.Progress, shares: u.Shares, queue: u.Queue, copies: u.Copies,
 		oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations, incoming: u.Incoming, presence: u.Presence,

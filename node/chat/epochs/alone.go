@@ -16,5 +16,5 @@ func (ep *Epochs) EpochAlone(ctx context.Context, c identity.Conversation) (enve
 	if !ok || len(to) == 0 {
 		return envelope.EpochID{}, ErrNoKeys
 	}
-	return ep.startEpoch(ctx, c, to, bundle.Priority)
+	return ep.startEpoch(ctx, c, to, start{precedence: bundle.Priority})
 }

@@ -138,20 +138,34 @@ func (ep *Epochs) epochAmong(ctx context.Context, c identity.Conversation, other
 	if !ok {
 		return envelope.EpochID{}, ErrNoKeys
 	}
-	members := []envelope.Member{{User: ep.User, Device: ep.Device}}
-	for _, r := range ep.followAbsent(c, to) {
-		members = append(members, envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags})
-	}
+	members := ep.membersOf(ep.followAbsent(c, to))
 	if err := ep.refreshForRestoredArchive(c, to); err != nil {
 		return envelope.EpochID{}, err
 	}
+	if id, ok := ep.servingEpoch(c, members, others, mayReuseEarlier); ok {
+		return id, nil
+	}
+	// No message of the epoch is readable without its key, so that precedes routine traffic.
+	return ep.startEpoch(ctx, c, to, start{precedence: max(p, bundle.Priority)})
+}
+
+func (ep *Epochs) self() envelope.Member { return envelope.Member{User: ep.User, Device: ep.Device} }
+
+// membersOf returns the members of an epoch that this device would start for some recipients.
+func (ep *Epochs) membersOf(to []envelope.Recipient) []envelope.Member {
+	members := []envelope.Member{ep.self()}
+	for _, r := range to {
+		members = append(members, envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags})
+	}
+	return members
+}
+
+// servingEpoch returns an epoch in which a message to the members can be sent, if there is one.
+func (ep *Epochs) servingEpoch(c identity.Conversation, members []envelope.Member, others []identity.UserID, mayReuseEarlier bool) (envelope.EpochID, bool) {
 	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.usesReplyKeys() && ep.Ring.Outdone(id)) {
-		return id, nil
+		return id, true
 	}
-	if id, ok := ep.reuse(c, members, others, mayReuseEarlier); ok {
-		return id, nil
-	}
-	return ep.startEpoch(ctx, c, to, p)
+	return ep.reuse(c, members, others, mayReuseEarlier)
 }
 
 // unconfirmed reports whether a wrap of an epoch has been unacknowledged for longer than
@@ -166,25 +180,32 @@ func (ep *Epochs) unconfirmed(id envelope.EpochID) bool {
 	return false
 }
 
+// A start says how an epoch is started.
+type start struct {
+	precedence   bundle.Precedence // of its bundles
+	standby      time.Duration     // if it is made ahead: how long the epoch in use goes on serving
+	deal         bool              // in a large room, deal a key tree even if another way is cheaper
+	otherKeepers []envelope.Member // of the room's other key tree
+}
+
 // startEpoch starts an epoch. If it succeeds, the epoch's tags are watched and the mesh agent
 // has its wraps. After an error or a crash the keyring does not use the epoch.
-func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []envelope.Recipient, p bundle.Precedence) (envelope.EpochID, error) {
+func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []envelope.Recipient, how start) (envelope.EpochID, error) {
 	if err := ep.board.MayWrite(); err != nil {
 		// This machine was replaced by a restored one. If it started an epoch, the other
 		// members would reply in that epoch, which the restored machine cannot read.
 		return envelope.EpochID{}, err
 	}
 	opts := envelope.EpochOptions{
-		Group: c, Border: ep.people.borderOf(c),
+		Group: c, Border: ep.people.borderOf(c), Standby: how.standby,
 		Header: func(tag identity.Tag, purge envelope.PurgeKey) ([]byte, error) {
-			// No message of the epoch is readable without the wrap, so it precedes routine
-			// traffic and has the maximum lifetime.
-			h, err := ep.Header(tag, max(p, bundle.Priority), ep.Cfg.MaxTTL, bundle.PurgeKey(purge), bundle.KindEpoch, 0)
+			// A wrap must outlive every message of its epoch.
+			h, err := ep.Header(tag, how.precedence, ep.Cfg.MaxTTL, bundle.PurgeKey(purge), bundle.KindEpoch, 0)
 			return h.Raw(), err
 		},
 	}
 	if opts.Border.IsZero() && ep.needsLargeEpoch(c, to) {
-		return ep.startLarge(ctx, to, opts, max(p, bundle.Priority))
+		return ep.startLarge(ctx, to, opts, how)
 	}
 	id, wraps, err := ep.Ring.StartEpoch(to, opts)
 	if err != nil {
@@ -304,7 +325,7 @@ func (ep *Epochs) ForgetEpochs() error {
 			continue
 		}
 		// RecTags is deleted last, because the outer loop finds the epoch by that record.
-		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} {
+		for _, prefix := range []string{history.RecWeak, history.RecWorn, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} {
 			if err := ep.recs.Forget(prefix + id.String()); err != nil {
 				return err
 			}
@@ -323,6 +344,7 @@ type Parts struct {
 	Epochs    *Epochs
 	ReplyKeys *ReplyKeys
 	OneSecret *OneSecret
+	Issuer    *Issuer
 }
 
 // Deps holds the components' dependencies on their session and on the node.
@@ -346,6 +368,7 @@ func Build(own history.Owner, below history.Parts, d Deps) Parts {
 	}
 	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offerCount), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
+	u.Issuer = &Issuer{Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: make(map[identity.Conversation]*roomTurn)}
 	u.Hist.OnShut(func() { u.Epochs.Ring, u.Recs.Vals = nil, nil })
 	u.Hist.OnShut(func() { clear(u.Epochs.spareKeys) })
 	return u

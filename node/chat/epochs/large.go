@@ -71,19 +71,21 @@ func (ep *Epochs) directEpochs(to []envelope.Recipient) map[identity.DeviceID]en
 }
 
 // startLarge is startEpoch for a large room.
-func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts envelope.EpochOptions, p bundle.Precedence) (envelope.EpochID, error) {
+func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts envelope.EpochOptions, how start) (envelope.EpochID, error) {
 	// The store has room for the bundles of only one epoch start at a time, so those of an
 	// earlier start are submitted first.
 	if err := ep.HandOver(ctx); err != nil {
 		return envelope.EpochID{}, err
 	}
 	direct := ep.directEpochs(to)
-	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: ep.people.Removers(opts.Group), Warm: direct})
+	holders := ep.holders(opts.Group, ep.membersOf(to), how.otherKeepers)
+	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: holders, Warm: direct, Deal: how.deal})
 	if err != nil {
 		return s.ID, fmt.Errorf("chat: start epoch: %w", err)
 	}
 	defer clear(s.Step)
 	defer clear(s.Secret)
+	ep.Cfg.Log.Info("chat: started a large room's key", "devices", len(to)+1, "transport", s.Transport, "wraps", len(s.Wraps), "standby", how.standby)
 	t := ep.hist.Begin()
 	ep.NoteTags(t, s.ID)
 	ep.noteWeak(t, s, direct)
@@ -93,7 +95,7 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 	if err := ep.Watch(ctx); err != nil {
 		return s.ID, err
 	}
-	parcels, err := ep.sealStart(ctx, s, direct, p)
+	parcels, err := ep.sealStart(ctx, s, direct, how.precedence)
 	if err == nil {
 		err = ep.storeParcels(ctx, parcels)
 	}

@@ -114,7 +114,7 @@ func (ep *Epochs) WithdrawCopies(ctx context.Context, ev chat.Purged) {
 func (ep *Epochs) OpenWrap(b bundle.Bundle) (info envelope.EpochInfo, sealed bundle.Bundle, err error) {
 	for {
 		info, err = ep.Ring.OpenEpoch(b.Header.Tag, b.Header.Raw(), b.Payload)
-		if !errors.Is(err, envelope.ErrForged) || errors.Is(err, envelope.ErrWrongSecret) || b.Header.Precedence <= bundle.Priority {
+		if !errors.Is(err, envelope.ErrForged) || errors.Is(err, envelope.ErrWrongSecret) || b.Header.Precedence == bundle.Routine {
 			return info, b, err
 		}
 		lower, failed := withPrecedence(b, b.Header.Precedence-1)

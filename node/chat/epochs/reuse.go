@@ -1,6 +1,7 @@
 package epochs
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
@@ -19,18 +20,23 @@ const settling, settlingByRadio = 10 * time.Minute, time.Hour
 // fits tells whether an epoch has all the members, and beyond them only valid devices of
 // the others: those whose prekeys have not arrived here.
 func (ep *Epochs) fits(info envelope.EpochInfo, members []envelope.Member, others []identity.UserID) bool {
-	lacking := make(map[envelope.Member]bool, len(members))
+	has := func(m envelope.Member) bool {
+		i, found := slices.BinarySearchFunc(info.Members, m, func(a, b envelope.Member) int { return bytes.Compare(a.Device[:], b.Device[:]) })
+		return found && info.Members[i] == m
+	}
+	return !slices.ContainsFunc(members, func(m envelope.Member) bool { return !has(m) }) && !ep.hasOutsider(info, members, others)
+}
+
+// hasOutsider tells whether an epoch has a device that must not read new messages.
+func (ep *Epochs) hasOutsider(info envelope.EpochInfo, members []envelope.Member, others []identity.UserID) bool {
+	inside := make(map[envelope.Member]bool, len(members))
 	for _, m := range members {
-		lacking[m] = true
+		inside[m] = true
 	}
-	for _, m := range info.Members {
-		if lacking[m] {
-			delete(lacking, m)
-		} else if m.Flags != 0 || !slices.Contains(others, m.User) || !slices.ContainsFunc(ep.Cfg.Roster.Devices(m.User), func(d chat.Device) bool { return d.ID == m.Device }) {
-			return false
-		}
+	awaitsPrekeys := func(m envelope.Member) bool {
+		return m.Flags == 0 && slices.Contains(others, m.User) && slices.ContainsFunc(ep.Cfg.Roster.Devices(m.User), func(d chat.Device) bool { return d.ID == m.Device })
 	}
-	return len(lacking) == 0
+	return slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return !inside[m] && !awaitsPrekeys(m) })
 }
 
 // reuse finds an epoch of a room that saves starting one. With earlier it looks behind
@@ -42,14 +48,14 @@ func (ep *Epochs) reuse(c identity.Conversation, members []envelope.Member, othe
 	}
 	// A device that has asked for an epoch may have lost the earlier ones.
 	earlier = earlier && !slices.ContainsFunc(members, func(m envelope.Member) bool { _, asked := ep.Offered[m.Device]; return asked })
-	thin, settled := ep.Cfg.OnThinChannel(), settling
+	settled := settling
 	if ep.ByRadio(members) {
-		thin, settled = true, settlingByRadio
+		settled = settlingByRadio
 	}
 	ids := ep.Ring.Epochs(ep.SealedAs(c))
 	for _, id := range slices.Backward(ids[:slices.Index(ids, newest)+1]) {
 		info, _ := ep.Ring.Info(id)
-		due := info.Due && !(thin && ep.Ring.OthersFirst(id))
+		due := info.Due && !ep.servesThoughDue(info, others)
 		if due || info.Unused || !info.Border.IsZero() || ep.Ring.Spent(id) || ep.unconfirmed(id) {
 			break
 		}

@@ -102,6 +102,7 @@ const (
 	RecFetched = "fetched/" // + epoch: messages that a client has fetched and no read receipt covers
 	RecFiles   = "files/"   // + epoch: files that are complete here
 	RecWeak    = "weak/"    // + epoch: without forward secrecy
+	RecWorn    = "worn/"    // + epoch: when this device found it time for the next one, s of Clock.Elapsed
 	RecNewest  = "receipt/" // + epoch, kind: purge record of our newest receipt
 	RecHomes   = "homes/"   // + epoch: nodes that serve its recipient
 	RecHome    = "home/"    // + device: the node it is on

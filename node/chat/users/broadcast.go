@@ -1,7 +1,6 @@
 package users
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
-	"outrider/node/chat/users/internal/airtime"
 )
 
 // maxPositionCopies is the most people who get a position in one message each.
@@ -25,8 +23,7 @@ var emptyUnit = []byte{0, 0, 0}
 // it. It returns the users whose nodes will show it. The caller sends it directly to the others,
 // such as bots, users of partner networks and nodes of release 1.
 //
-// It sends nothing and returns nobody if direct messages are cheaper. On slow radios it drops
-// the position while it is another member's turn to send the room's first key.
+// It sends nothing and returns nobody if direct messages are cheaper.
 func (sn *sender) BroadcastPosition(ctx context.Context, l chat.Location, ttl time.Duration, allowed []identity.UserID) (served []identity.UserID, err error) {
 	l.Live = true
 	body, err := chat.EncodeLocation(l, sn.Cfg.Clock.Now())
@@ -54,9 +51,6 @@ func (sn *sender) BroadcastPosition(ctx context.Context, l chat.Location, ttl ti
 	if len(served) < 2 || few && !everyone {
 		return nil, nil
 	}
-	if sn.awaitsFirstKey(in, readers) {
-		return served, nil
-	}
 	r, _, err := sn.outbox.Send(ctx, delivery.Address{To: in, Ttl: ttl}, delivery.Act{}, func(r *history.Record, t *history.Tx) error {
 		r.Unlisted = true
 		r.Talk.For = readers
@@ -72,24 +66,6 @@ func (sn *sender) BroadcastPosition(ctx context.Context, l chat.Location, ttl ti
 	}
 	sn.countAirtime(r)
 	return served, nil
-}
-
-// awaitsFirstKey reports whether a room has no key yet, and this user's turn to send one has not come.
-func (sn *sender) awaitsFirstKey(in identity.Conversation, readers []identity.UserID) bool {
-	if sn.views.epochs.Started(in) {
-		return false
-	}
-	now := sn.Cfg.Clock.Elapsed()
-	if sn.firstKeyWanted == nil {
-		sn.firstKeyWanted = &now
-	}
-	rank := 0
-	for _, u := range readers {
-		if bytes.Compare(u[:], sn.User[:]) < 0 {
-			rank++
-		}
-	}
-	return now-*sn.firstKeyWanted < airtime.FirstKeyWait(sn.Cfg.SlowestRate(readers), len(readers), rank)
 }
 
 // positionReaders returns those of a room's readers who are allowed and not blocked, and whether

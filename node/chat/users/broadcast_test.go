@@ -1,7 +1,6 @@
 package users
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -226,36 +225,26 @@ func TestOnASlowRadioMembersTakeTurnsToSendTheFirstKey(t *testing.T) {
 				n.slowestHop.Store(9600)
 			}
 		}
-		round := func(by string, lat float64) (senders string) {
-			for _, name := range strings.Split(by, "") {
-				others := strings.Replace(all, name, "", 1)
+		round := func(lat float64) {
+			for _, name := range strings.Split(all, "") {
+				others := without(all, name)
 				if got := q.broadcast(name, lat, q.ids(others)); got != others {
 					t.Errorf("%s served %q, want %q and no direct copies", name, got, others)
 				}
-				if len(q.one(name).rows()) > 0 {
-					senders += name
-				}
 			}
-			return senders
 		}
-		byRank := strings.Split(all, "")
-		slices.SortFunc(byRank, func(a, b string) int { return bytes.Compare(q.one(a).user.id[:], q.one(b).user.id[:]) })
-		// The first in rank has no TAK client. A turn is 22.5 s.
-		present := strings.Join(byRank[1:], "")
-		if got := round(present, 1); got != "" {
-			t.Fatalf("%q have sent a key at once", got)
+		if got := fullKeys(q.submits(func() { round(1) }), len(all)); got != 1 {
+			t.Fatalf("%v keys are made at once, want one", got)
 		}
-		q.rest(30 * time.Second)
-		if got := round(present, 2); got != byRank[1] {
-			t.Fatalf("%q have sent a key after one turn, want %q", got, byRank[1])
+		// A turn is 22.5 s.
+		if got := fullKeys(q.submits(func() { q.rest(30 * time.Second) }), len(all)); got != 1 {
+			t.Fatalf("%v more keys are made after one turn, want one", got)
 		}
-		q.settle()
-		round(present, 3)
 		q.settle()
 		want := map[string]float64{}
-		for _, name := range byRank[1:] {
-			want[name] = 3
+		for _, name := range strings.Split(all[1:], "") {
+			want[name] = 1
 		}
-		q.wantPlaces(byRank[0], want)
+		q.wantPlaces("A", want) // the positions have waited for the key
 	})
 }

@@ -348,27 +348,33 @@ func TestOneMemberReplacesAnEpochThatIsDue(t *testing.T) {
 		q.create(false, "BCD")
 		q.settle()
 		q.onChannel(9600)
+		q.inContact(3)
 		locked(t, q.one("A").session(), func(s *Session) error {
 			e, _ := s.parts.Epochs.Current(q.in)
-			for range envelope.RefreshMessages - 12 {
-				must(s.parts.Epochs.Ring.DraftLive(e))
+			for range envelope.RefreshMessages {
+				must(s.parts.Epochs.Ring.Draft(e))
 			}
 			return nil
 		})
-		wraps := func(do func()) int { return classes(q.submits(do))["priority wrap"] }
-		if n := wraps(func() {
+		allWrite := func() {
+			for _, by := range []string{"A", "B", "C", "D"} { // none hears the others first
+				q.says(by, "report")
+			}
+		}
+		made := q.submits(func() {
 			for range 12 {
-				q.locate("ABCD") // none hears the others first
+				allWrite()
 				q.settle()
 			}
-		}); n != 4 {
-			t.Errorf("%d bundles start epochs, want three wraps and their opening", n)
+		})
+		if got := fullKeys(made, 4); got != 1 {
+			t.Errorf("%v keys were made, want one", got)
 		}
 		for _, d := range q.all { // a reset of security waits for nobody
 			locked(t, d.session(), func(s *Session) error { return s.parts.Epochs.Ring.Refresh(s.parts.Epochs.SealedAs(q.in)) })
 		}
-		if n := wraps(func() { q.locate("ABCD") }); n != 16 {
-			t.Errorf("%d bundles start epochs after four resets", n)
+		if got := fullKeys(q.submits(allWrite), 4); got != 4 {
+			t.Errorf("%v keys were made after four resets, want four", got)
 		}
 	})
 }

@@ -614,7 +614,7 @@ func (r roster) view(d *device) chat.Device {
 	if d.user == r.n.keyless {
 		return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Chain: d.keys.Chain}
 	}
-	return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain, PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio))}
+	return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain, Node: d.stated, PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio))}
 }
 
 func (r roster) Authentic(c identity.Chain) bool { return c.Authenticate(r.n.w.root) == nil }
@@ -681,6 +681,10 @@ func (r roster) PublishPrekeys(_ context.Context, d identity.DeviceID, published
 			all = append(all, p.Prekey)
 			if of := r.n.w.devices[d]; of != nil {
 				of.kinds = identity.Kinds(p.Kinds.Subject)
+				of.stated = identity.NodeID{}
+				if p.Node != nil {
+					of.stated = r.n.id
+				}
 			}
 		}
 		for _, p := range all {

@@ -38,8 +38,6 @@ type sender struct {
 	positions *airtime.Positions
 	views     *views
 	fallback  *fallback
-
-	firstKeyWanted *time.Duration // since when a TAK position has needed a key for all users
 }
 
 // post locks, sends and shows a new message.

@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 )
 
 // A Session is one unlocked user. Its own methods load the user's state and run the
@@ -103,7 +104,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 		return err
 	}
 	ring, err := envelope.NewKeyring(s.parts.Hist.Vault, s.parts.Recs, envelope.Self{
-		Kinds: epochs.Kinds(s.Cfg), ByRadio: s.parts.Epochs.ByRadio,
+		Kinds: epochs.Kinds(s.Cfg), Node: s.statedNode(), ByRadio: s.parts.Epochs.ByRadio,
 		Network: s.Cfg.Network, TagKeys: tagKeys(), User: s.User, Device: s.Device, Key: keys.Device,
 		NotAfter: keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupSigner), Permit: s.parts.Arch.Permit, Group: s.parts.People.JudgeGroup, Elapsed: s.Cfg.Clock.Elapsed,
 		NoLastResort: s.Cfg.NoLastResort, Border: s.parts.People.JudgeBorder,
@@ -127,6 +128,15 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 	}
 	return errors.Join(s.parts.Undelivered.Load(), s.parts.Epochs.LoadWraps(), s.parts.Receipts.Load(), s.unlessFull(s.parts.LostRows.Open()),
 		s.parts.Copies.Open(), s.unlessFull(s.parts.Epochs.Watch(ctx)))
+}
+
+// statedNode returns the node that this device states with its prekeys. In a network that hides
+// metadata it states none.
+func (s *Session) statedNode() identity.NodeID {
+	if s.Cfg.Unmarked {
+		return identity.NodeID{}
+	}
+	return s.Cfg.Self
 }
 
 // unlessFull logs and drops a disk-full error. It is for work that is repeated later, so that a
@@ -192,7 +202,7 @@ func (s *Session) tick(ctx context.Context) {
 		return
 	}
 	defer s.mu.Unlock()
-	s.runYielding(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp, s.repair)
+	s.runYielding(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp, s.makeKeys, s.repair)
 	now := s.Cfg.Clock.Elapsed()
 	if !s.parts.Hist.Closed() && now-s.schedule.minute >= time.Minute {
 		s.schedule.minute = now
@@ -204,6 +214,14 @@ func (s *Session) tick(ctx context.Context) {
 			s.parts.Progress.Ripen()
 		}
 		s.schedule.hour = now
+	}
+}
+
+// makeKeys makes the room keys that are due from this device, and sends what has waited for a key.
+func (s *Session) makeKeys(ctx context.Context) {
+	writable := func() map[identity.Conversation]bool { return rooms.Writable(s.parts.Rooms) }
+	if s.parts.Issuer.Review(ctx, writable) {
+		s.runSteps(ctx, s.resumeUnsent)
 	}
 }
 
@@ -240,6 +258,7 @@ func (s *Session) rosterChanged(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
+	s.parts.Issuer.Changed()
 	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Progress.JudgeOutgoing, s.parts.Epochs.ShowAgain, s.resumeUnsent, s.meetPeople, s.retryPending)
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateContact})
 }
@@ -334,6 +353,7 @@ func (s *Session) archiveChanged(ctx context.Context) {
 		return
 	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateArchive})
+	s.parts.Issuer.Changed()
 	s.runSteps(ctx, s.parts.Progress.FailUnarchived, s.retryPending, s.resumeUnsent, s.parts.Marks.TellOwed)
 }
 
@@ -345,6 +365,7 @@ func (s *Session) policyChanged(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.parts.Drawers.PolicyChanged()
 	s.parts.Repairs.DevicesChanged()
+	s.parts.Issuer.Changed()
 	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Inbox.FollowRooms, s.parts.Inbox.Free)
 	if s.parts.Hist.Closed() {
 		return

@@ -84,7 +84,7 @@ func (s *Session) deadline() (next time.Duration) {
 			return
 		}
 		next = min(s.schedule.minute+time.Minute, s.schedule.hour+time.Hour,
-			max(s.schedule.drawers, p.Drawers.Deadline()), p.FileWaits.Deadline(), p.Receipts.Deadline(), p.Repairs.Deadline())
+			max(s.schedule.drawers, p.Drawers.Deadline()), p.FileWaits.Deadline(), p.Receipts.Deadline(), p.Repairs.Deadline(), p.Issuer.Deadline())
 		if s.needsFollowUp() {
 			next = min(next, s.schedule.regroup.next)
 		}

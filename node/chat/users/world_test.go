@@ -66,7 +66,8 @@ type device struct {
 	node *node
 	dead bool
 
-	kinds identity.Kinds // as published last
+	kinds  identity.Kinds  // as published last
+	stated identity.NodeID // the node that it stated then
 }
 
 func must[T any](v T, err error) T {

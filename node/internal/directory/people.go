@@ -78,7 +78,7 @@ func (p People) Device(id identity.DeviceID) (chat.Device, bool) {
 }
 
 func chatDevice(d roster.Device) chat.Device {
-	out := chat.Device{ID: d.ID, User: d.User, Key: d.Key, Chain: d.Chain, PacketRadio: d.Kinds.Has(uint64(content.KindPacketRadio))}
+	out := chat.Device{ID: d.ID, User: d.User, Key: d.Key, Chain: d.Chain, Node: d.Node, PacketRadio: d.Kinds.Has(uint64(content.KindPacketRadio))}
 	if len(d.Chain) > 0 {
 		out.Ends = d.Chain.Leaf().NotAfter
 	}
@@ -109,7 +109,7 @@ func (p People) PublishPrekeys(ctx context.Context, device identity.DeviceID, pr
 		return fmt.Errorf("node: publish prekeys: the device waits for its certificate: %w", mesh.ErrLater)
 	}
 	for _, k := range slices.Backward(prekeys) {
-		payload, err := p.Seal(roster.Prekey(k.Prekey, k.Kinds))
+		payload, err := p.Seal(roster.Prekey(k.Prekey, k.Notes()...))
 		if err == nil && !p.Has(payload) {
 			err = p.Submit(ctx, payload, false)
 		}

@@ -55,7 +55,7 @@ func (c *Config) SlowestRate(to []identity.UserID) (rateBps uint64) {
 	if c.SlowestHop != nil {
 		var nodes []identity.NodeID
 		for _, u := range to {
-			nodes = append(nodes, c.Roster.NodesOf(u)...)
+			nodes = append(nodes, c.hostsOf(u)...)
 		}
 		_, rateBps = c.SlowestHop(nodes)
 	}
@@ -64,6 +64,17 @@ func (c *Config) SlowestRate(to []identity.UserID) (rateBps uint64) {
 		return own.RateBps
 	}
 	return rateBps
+}
+
+// hostsOf returns the nodes that a user's devices state, or else those that were issued for the user.
+func (c *Config) hostsOf(u identity.UserID) (nodes []identity.NodeID) {
+	for _, d := range c.Roster.Devices(u) {
+		if d.Node.IsZero() {
+			return c.Roster.NodesOf(u)
+		}
+		nodes = append(nodes, d.Node)
+	}
+	return nodes
 }
 
 // BesidePacketRadio tells whether the node has a packet radio that no neighbour needs now.

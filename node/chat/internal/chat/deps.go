@@ -303,7 +303,8 @@ type Device struct {
 	Ends    time.Time               // of its certificate; zero: not known
 	Chain   identity.Chain
 
-	PacketRadio bool // it says that its node has one
+	PacketRadio bool            // it says that its node has one
+	Node        identity.NodeID // that it states as its host; zero: none
 }
 
 // LastResort is the known prekey with number 0, nil if there is none.
@@ -422,7 +423,8 @@ type Config struct {
 	// tells whether one node is in contact by other means. Nil: unknown.
 	AllOverIP  func() bool
 	NodeOverIP func(identity.NodeID) bool
-	// Unmarked keeps from relays which bundles are live positions and which are receipts.
+	// Unmarked keeps from relays which bundles are live positions and which are receipts, and
+	// which node hosts a device.
 	Unmarked bool
 }
 

@@ -1,0 +1,159 @@
+// Package turns decides when a member makes a room's next key. All members rank themselves in the
+// same order. The first acts at once, and the others stand in after a wait, unless a key has
+// arrived meanwhile. No member has to agree to anything, so an absent one delays the key but
+// cannot prevent it.
+//
+// The package has no state and no clock.
+package turns
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"math"
+	"slices"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+// A Need is the reason for a room's next key.
+type Need uint8
+
+// The needs. Under the first three, no key serves the room's present members.
+const (
+	Nothing Need = iota
+	Full         // there is no key to build on, so each device needs a wrap
+	Removal      // a member has left
+	Join         // members were only added
+	Renewal      // the key still serves, but is old or much used
+	Spare        // the room has fewer than two key trees
+)
+
+// Blocks reports whether no message can be encrypted until the need is met.
+func (n Need) Blocks() bool { return n == Full || n == Removal || n == Join }
+
+const (
+	// wrapBytes is the airtime, in bytes, of one device's copy of a key, with frames and repair.
+	wrapBytes = 3000
+	// stepBytes is the same for a key that goes to all in one message, over two radio hops.
+	stepBytes = 3600
+	// assumedRadioBps stands for a reader's packet radio that this node has not measured.
+	assumedRadioBps = 1000
+
+	// slowFrom is the airtime of a full key from which waiting for another member's key pays.
+	slowFrom = 5 * time.Second
+	// minStep is the least time in which a step reaches the others: nodes act at whole seconds.
+	minStep, minStepByRadio = 3 * time.Second, time.Minute
+	// maxKeeperTurns is how many keepers of key trees have a turn of their own.
+	maxKeeperTurns = 6
+	// keeperSlack is how many turns more a writer waits. It may have heard of a revocation first, and
+	// the keepers hear of it only after the new network secret has crossed the slowest net.
+	keeperSlack = 6
+	// minFullTurn spaces the members where a full key seems to take no time: a radio may be unknown.
+	minFullTurn = 30 * time.Second
+
+	// Settling is how long a room's members must stay the same before a key is made that nobody waits for.
+	Settling = 2 * time.Minute
+	// spareDelay keeps a spare tree off the air while a unit is set up, and just after a capture.
+	spareDelay = 30 * time.Minute
+	// aheadTurn is the least turn while a key still serves. Members count a key's age from its
+	// arrival, so their turns begin minutes apart.
+	aheadTurn, aheadTurnByRadio = 30 * time.Minute, time.Hour
+	// maxAheadWait, with envelope.MaxStandby, fits between envelope.RenewalAge and envelope.RefreshAge.
+	maxAheadWait = 11 * time.Hour
+
+	// minStandby is the least time that a key gets for spreading. A packet radio's duty cycle
+	// stretches it to hours.
+	minStandby, minStandbyByRadio = 30 * time.Minute, 6 * time.Hour
+	// standbyAirtimes allows for a key that gets a quarter of the channel, behind other traffic.
+	standbyAirtimes = 4
+)
+
+// A Path describes the way to a room's other devices.
+type Path struct {
+	Devices int
+	RateBps uint64 // of the slowest radio on the way; 0 if none is known
+	Radio   bool   // a packet radio may be on the way
+}
+
+func (p Path) airtime(bytes int) time.Duration {
+	rate := p.RateBps
+	if rate == 0 && p.Radio {
+		rate = assumedRadioBps
+	}
+	if rate == 0 {
+		return 0
+	}
+	return time.Duration(bytes) * 8 * time.Second / time.Duration(rate)
+}
+
+func (p Path) fullKey() time.Duration { return p.airtime(p.Devices * wrapBytes) }
+
+func (p Path) step() time.Duration {
+	return max(p.airtime(stepBytes), p.choose(minStep, minStepByRadio))
+}
+
+func (p Path) choose(overIP, byRadio time.Duration) time.Duration {
+	if p.Radio {
+		return byRadio
+	}
+	return overIP
+}
+
+// Slow reports whether a full key takes so long that members must not all make their own.
+func (p Path) Slow() bool { return p.Radio || p.fullKey() >= slowFrom }
+
+// Standby returns how long a key that is made ahead needs to reach everybody.
+func (p Path) Standby() time.Duration {
+	return min(p.choose(minStandby, minStandbyByRadio)+standbyAirtimes*p.fullKey(), envelope.MaxStandby)
+}
+
+// KeeperWait returns how long after a removal the keeper of a key tree with the given rank sends
+// the step.
+func (p Path) KeeperWait(rank int) time.Duration {
+	return time.Duration(min(rank, maxKeeperTurns-1)) * p.step()
+}
+
+// WriterWait returns how long after a removal a message waits for one of so many keepers. It never
+// exceeds the time of the full key that the writer makes otherwise.
+func (p Path) WriterWait(keepers int) time.Duration {
+	if keepers == 0 {
+		return 0
+	}
+	return min(time.Duration(min(keepers, maxKeeperTurns)+keeperSlack)*p.step(), p.fullKey())
+}
+
+// Wait returns how long the member of the given rank leaves a need to those before it. In each
+// further turn twice as many members join in, so few of them overlap, and the wait grows only with
+// the logarithm of the room's size.
+func (p Path) Wait(n Need, rank int) time.Duration {
+	after := func(turn time.Duration) time.Duration {
+		return time.Duration(float64(turn) * math.Log2(float64(rank+1)))
+	}
+	ahead := max(p.choose(aheadTurn, aheadTurnByRadio), p.fullKey())
+	switch {
+	case n == Join:
+		return after(2 * p.step()) // the newcomers' prekeys reach the members at different times
+	case n == Renewal:
+		return min(after(ahead), maxAheadWait)
+	case n == Spare:
+		return spareDelay + after(ahead)
+	case p.Slow():
+		return after(p.fullKey())
+	}
+	return after(minFullTurn)
+}
+
+// Ranked returns the members in the order in which they act for a room. The order differs between
+// rooms, and a change of members does not move the others relative to each other.
+func Ranked(room envelope.ConversationID, members []envelope.Member) []envelope.Member {
+	keys := make(map[identity.DeviceID][sha256.Size]byte, len(members))
+	for _, m := range members {
+		keys[m.Device] = sha256.Sum256(slices.Concat(room[:], m.Device[:]))
+	}
+	return slices.SortedFunc(slices.Values(members), func(a, b envelope.Member) int {
+		x, y := keys[a.Device], keys[b.Device]
+		return bytes.Compare(x[:], y[:])
+	})
+}

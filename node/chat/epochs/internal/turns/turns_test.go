@@ -1,0 +1,59 @@
+package turns
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+func TestWaitsKeepTheirBoundsOnAnyPath(t *testing.T) {
+	random := rand.New(rand.NewPCG(76, 0))
+	for range 2000 {
+		p := Path{Devices: 2 + random.IntN(envelope.MaxMembers-2), RateBps: uint64(random.IntN(2)) * 300 << random.IntN(14), Radio: random.IntN(4) == 0}
+		rank := random.IntN(p.Devices)
+		if got, most := p.Wait(Renewal, rank)+Settling+p.Standby(), envelope.RefreshAge-envelope.RenewalAge; got > most {
+			t.Fatalf("%+v, rank %d: a renewal takes %v, want at most %v", p, rank, got, most)
+		}
+		keepers := 1 + random.IntN(2*(1+envelope.MaxHolders))
+		wait := p.WriterWait(keepers)
+		if wait > p.fullKey() {
+			t.Fatalf("%+v: a writer waits %v, longer than a full key's %v", p, wait, p.fullKey())
+		}
+		if last := p.KeeperWait(keepers - 1); wait < p.fullKey() && wait <= last+p.step() {
+			t.Fatalf("%+v: a writer waits %v, but the last of %d keepers sends after %v", p, wait, keepers, last)
+		}
+		for _, need := range []Need{Full, Removal, Join, Renewal} {
+			if got := p.Wait(need, 0); got != 0 {
+				t.Fatalf("%+v, need %d: the first in rank waits %v, want 0", p, need, got)
+			}
+		}
+	}
+}
+
+func TestASubstituteWaitsUntilAFullKeyCanHaveArrived(t *testing.T) {
+	p := Path{Devices: 96, RateBps: 9600}
+	if got, want := p.Wait(Full, 1), 4*time.Minute; got != want {
+		t.Errorf("the second in rank waits %v, want %v", got, want)
+	}
+}
+
+func TestMembersWhoKnowDifferentPeopleAgreeOnTheOrder(t *testing.T) {
+	var all []envelope.Member
+	for i := range byte(50) {
+		all = append(all, envelope.Member{Device: identity.DeviceID{i}})
+	}
+	room := envelope.ConversationID{1}
+	known := slices.Clone(all[10:])
+	slices.Reverse(known)
+	want := slices.DeleteFunc(Ranked(room, all), func(m envelope.Member) bool { return !slices.Contains(known, m) })
+	if got := Ranked(room, known); !slices.Equal(got, want) {
+		t.Errorf("order among the known = %v, want %v", got, want)
+	}
+	if slices.Equal(Ranked(room, all), Ranked(envelope.ConversationID{2}, all)) {
+		t.Error("two rooms have the same order")
+	}
+}

@@ -1,0 +1,58 @@
+package epochs
+
+import (
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+	"outrider/node/chat/epochs/internal/turns"
+	"outrider/node/chat/history"
+)
+
+// A room's key is worn from a day before it is due, and its successor is made in that day. A device
+// that was off then finds the key due at once. On a slow path it gets the same day, since every
+// writer would otherwise make a full key.
+
+// wornGrace is how long a key serves after this device has first found it worn.
+const wornGrace = envelope.RefreshAge - envelope.RenewalAge
+
+// positionMargin leaves a fifth of the longest jump along a live chain for the renewal.
+const positionMargin = 5
+
+// pathTo describes the way to a room's members. It does not use the keyring.
+func (ep *Epochs) pathTo(members []envelope.Member, others []identity.UserID) turns.Path {
+	return turns.Path{Devices: len(members) - 1, RateBps: ep.Cfg.SlowestRate(others), Radio: ep.ByRadio(members)}
+}
+
+// isWorn reports whether it is time to make a key's successor. Positions count only when a reader
+// who has missed them all could soon open no further one.
+func (ep *Epochs) isWorn(info envelope.EpochInfo) bool {
+	nears := func(jump int) bool { return info.Positions >= jump-jump/positionMargin }
+	if info.Worn || nears(envelope.MaxLiveJump) {
+		return true
+	}
+	return nears(envelope.MaxJump) && ep.hasEarlierRelease(info.Members)
+}
+
+// wornFor returns how long ago this device first found a key worn, and records that if it is now.
+// It returns wornGrace if the record cannot be stored.
+func (ep *Epochs) wornFor(id envelope.EpochID) time.Duration {
+	name := history.RecWorn + id.String()
+	var since int64
+	if ep.recs.Read(name, &since) {
+		return time.Duration(ep.Elapsed()-since) * time.Second
+	}
+	value, err := identity.Marshal(ep.Elapsed())
+	if err != nil || ep.recs.PutRecord(name, value) != nil {
+		return wornGrace
+	}
+	return 0
+}
+
+// servesThoughDue reports whether messages may still be sent in a room's key that is due.
+func (ep *Epochs) servesThoughDue(info envelope.EpochInfo, others []identity.UserID) bool {
+	if info.Reset || info.Stale {
+		return false
+	}
+	return info.HasSuccessor || ep.pathTo(info.Members, others).Slow() && ep.wornFor(info.ID) < wornGrace
+}
