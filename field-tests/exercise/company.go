@@ -37,7 +37,9 @@ type Company struct {
 	Nodes int
 	Nets  []Net
 	Seed  uint64
-	TAK   bool // positions come from TAK clients and go to all, in the second phase only
+	// People is how many are at each node in RunTurnover, two at least. RunCompany has one.
+	People int
+	TAK    bool // positions come from TAK clients and go to all, in the second phase only
 	// Speech has each team on a radio open its room's push-to-talk channel in the first phase. In
 	// the second, somebody in each speaks for 10 s in every minute.
 	Speech bool
@@ -248,15 +250,19 @@ func (c *companyRun) on(nodes []int) []int {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node int) bool { return node == c.plan.Off && node != 0 })
 }
 
-// airtime lets some time pass, and returns the share of it that each net has used.
-func (c *companyRun) airtime(d time.Duration) (percent []float64) {
+func (c *companyRun) airtime(d time.Duration) []float64 {
+	return netAirtime(c.ctx, c.nets, len(c.plan.Nets), d)
+}
+
+// netAirtime lets some time pass, and returns the share of it that each of a field's nets has used.
+func netAirtime(ctx context.Context, f CompanyField, nets int, d time.Duration) (percent []float64) {
 	var before []time.Duration
-	for i := range c.plan.Nets {
-		before = append(before, c.nets.NetAirtime(i))
+	for i := range nets {
+		before = append(before, f.NetAirtime(i))
 	}
-	pause(c.ctx, d)
+	pause(ctx, d)
 	for i, was := range before {
-		percent = append(percent, 100*(c.nets.NetAirtime(i)-was).Seconds()/d.Seconds())
+		percent = append(percent, 100*(f.NetAirtime(i)-was).Seconds()/d.Seconds())
 	}
 	return percent
 }

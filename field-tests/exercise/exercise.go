@@ -7,7 +7,7 @@
 // 20 to 30 s and a FLASH each minute. Events add a photo of 200 kB, a policy, a partition
 // for a quarter of the time, a removal from the room, a newcomer and a power cut.
 //
-// A [Company] is a larger unit on several nets.
+// A [Company] is a larger unit on several nets. [RunTurnover] changes its people and keys.
 package exercise
 
 import (
@@ -93,7 +93,7 @@ type run struct {
 func newRun(ctx context.Context, p Plan, f Field) *run {
 	r := &run{Plan: p, ctx: ctx, field: f, rand: rand.New(rand.NewPCG(p.Seed, 0)), at: map[string]time.Time{}}
 	for i := range p.Nodes + 1 {
-		r.members = append(r.members, &member{node: i, field: f, got: map[string]time.Time{}})
+		r.members = append(r.members, newMember(f, i, Name(i)))
 	}
 	return r
 }

@@ -12,8 +12,9 @@ import (
 	"outrider/node/api/wire"
 )
 
-// A member is the user of one node.
+// A member is a user at a node.
 type member struct {
+	name     string
 	node     int
 	field    Field
 	watching sync.WaitGroup
@@ -25,6 +26,13 @@ type member struct {
 }
 
 var errOff = errors.New("the node is off")
+
+func newMember(f Field, node int, name string) *member {
+	return &member{name: name, node: node, field: f, got: map[string]time.Time{}}
+}
+
+// socket returns a client of the member's node without the member's session.
+func (m *member) socket() *wire.Client { return &wire.Client{HTTP: m.client().HTTP} }
 
 func (m *member) client() *wire.Client {
 	m.mu.Lock()
@@ -44,7 +52,7 @@ func (m *member) do(ctx context.Context, method, path string, in, out any) error
 		err = api.Do(ctx, method, "/v1/"+path, in, out)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s: %w", Name(m.node), path, err)
+		return fmt.Errorf("%s: %s: %w", m.name, path, err)
 	}
 	return nil
 }
@@ -61,29 +69,34 @@ func (m *member) insist(ctx context.Context, path string, in, out any) (err erro
 func (m *member) meet(ctx context.Context, other *member) error {
 	if !until(ctx, 10*time.Minute, func() bool {
 		var list struct{ Users []wire.User }
-		return m.do(ctx, "GET", "users", nil, &list) == nil && slices.ContainsFunc(list.Users, func(u wire.User) bool { return u.Name == Name(other.node) })
+		return m.do(ctx, "GET", "users", nil, &list) == nil && slices.ContainsFunc(list.Users, func(u wire.User) bool { return u.Name == other.name })
 	}) {
-		return fmt.Errorf("%s never hears of %s", Name(m.node), Name(other.node))
+		return fmt.Errorf("%s never hears of %s", m.name, other.name)
 	}
 	return nil
 }
 
-// start switches the node on, logs in as soon as it has enrolled, and follows its events.
+// start switches the node on and logs in.
 func (m *member) start(ctx context.Context) error {
 	api, err := m.field.Start(ctx, m.node)
 	if err != nil {
 		return err
 	}
+	return m.login(ctx, api)
+}
+
+// login logs in as soon as the node has enrolled, and follows its events.
+func (m *member) login(ctx context.Context, api *wire.Client) (err error) {
 	var session struct{ Token string }
 	_, password := m.field.Passwords()
 	if !until(ctx, 10*time.Minute, func() bool {
 		var health struct{ Enrolled bool }
 		if err = api.Do(ctx, "GET", "/v1/health", nil, &health); health.Enrolled {
-			err = api.Do(ctx, "POST", "/v1/session", wire.Login{User: Name(m.node), Password: password}, &session)
+			err = api.Do(ctx, "POST", "/v1/session", wire.Login{User: m.name, Password: password}, &session)
 		}
 		return session.Token != ""
 	}) {
-		return errors.Join(fmt.Errorf("%s cannot log in", Name(m.node)), err)
+		return errors.Join(fmt.Errorf("%s cannot log in", m.name), err)
 	}
 	api = &wire.Client{HTTP: api.HTTP, Token: session.Token, Rooms: true}
 	events, err := api.Send(ctx, wire.Request{Method: "GET", Path: "/v1/events"})

@@ -61,7 +61,7 @@ func (d *takDevice) close() {
 
 func (d *takDevice) enrol(ctx context.Context) error {
 	_, password := d.field.Passwords()
-	request, err := wire.JSON("POST", "/v1/atak/clients", object{"name": Name(d.node), "password": password, "host": "127.0.0.1"})
+	request, err := wire.JSON("POST", "/v1/atak/clients", object{"name": d.name, "password": password, "host": "127.0.0.1"})
 	if err != nil {
 		return err
 	}
@@ -77,13 +77,14 @@ func (d *takDevice) enrol(ctx context.Context) error {
 	return err
 }
 
-func (d *takDevice) exchange(ctx context.Context, latitude float64) (seen map[string]float64, err error) {
+// report sends a position, and connects first if necessary.
+func (d *takDevice) report(ctx context.Context, latitude float64) (err error) {
 	if d.identity.CA == nil {
 		err = d.enrol(ctx)
 	}
 	if err == nil && d.stream == nil {
 		d.stream, err = takclient.Dial(ctx, takclient.Options{
-			Identity: d.identity, Stream: "127.0.0.1:8089", UID: "ANDROID-" + Name(d.node), Callsign: Name(d.node), Proto: true,
+			Identity: d.identity, Stream: "127.0.0.1:8089", UID: "ANDROID-" + d.name, Callsign: d.name, Proto: true,
 			Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return d.field.DialTAK(ctx, d.node) },
 		})
 	}
@@ -92,9 +93,15 @@ func (d *takDevice) exchange(ctx context.Context, latitude float64) (seen map[st
 	}
 	if err != nil {
 		d.close()
+	}
+	return err
+}
+
+func (d *takDevice) exchange(ctx context.Context, latitude float64) (map[string]float64, error) {
+	if err := d.report(ctx, latitude); err != nil {
 		return nil, err
 	}
-	seen = map[string]float64{}
+	seen := map[string]float64{}
 	for _, e := range d.stream.All(takclient.Located) {
 		name, _, _ := strings.Cut(e.Callsign(), " ")
 		seen[name] = max(seen[name], e.Point.Lat)

@@ -86,7 +86,8 @@ func describeNets(nets []exercise.Net) string {
 	return strings.Join(list, "; ")
 }
 
-// TestNetSeeds plays whole nodes on several nets that seeds draw. NET_FIRST and NET_SEEDS choose them.
+// TestNetSeeds plays whole nodes on several nets that seeds draw, first at work and then through a
+// turnover with shared nodes. NET_FIRST and NET_SEEDS choose the seeds.
 func TestNetSeeds(t *testing.T) {
 	eachSeed(t, "NET", 2, func(t *testing.T, seed uint64) {
 		p := drawCompany(seed)
@@ -100,6 +101,9 @@ func TestNetSeeds(t *testing.T) {
 		if !result.Quiet() {
 			t.Error("a channel is not quiet again")
 		}
+		p.People = 2 + rand.New(rand.NewPCG(seed, 514)).IntN(2)
+		p.TAK = seed%2 == 0
+		playTurnover(t, p)
 	})
 }
 

@@ -1,0 +1,65 @@
+package week
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"outrider/field-tests/exercise"
+)
+
+// playTurnover takes a company through the events that need a new room key, in virtual time. It
+// fails unless everything arrives.
+func playTurnover(t *testing.T, p exercise.Company) (result exercise.TurnoverResult) {
+	inVirtualTime(t, func(t *testing.T, dir string, pool realTimePool, log *slog.Logger) {
+		c, err := newCompany(t.Context(), dir, p, pool, log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err = exercise.RunTurnover(t.Context(), p, c)
+		if err != nil {
+			t.Fatalf("%v; so far: %v", err, result)
+		}
+	})
+	fmt.Printf("%d people: %v\n", p.Nodes*p.People, result)
+	if err := result.Check(); err != nil {
+		t.Error(err)
+	}
+	return result
+}
+
+// checkTurnover holds a company on the command net to the limits of the reference company.
+func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
+	for _, e := range exercise.Events {
+		most := 15 * time.Second
+		if e == exercise.LostNode {
+			most = time.Minute
+		}
+		if got := result.Flash[e].Percentile(100); got > most {
+			t.Errorf("%s: the slowest FLASH takes %v, want at most %v", e, got, most)
+		}
+	}
+	if most := 30 * time.Second; result.LastReceipt > most {
+		t.Errorf("the last receipt takes %v, want at most %v", result.LastReceipt, most)
+	}
+	if most := 10.0; result.TeamAir > most {
+		t.Errorf("the teams take %.1f %% of the command net, want at most %.0f", result.TeamAir, most)
+	}
+}
+
+// TestReferenceCompany plays the company of 96 if PEOPLE=4. Other numbers put so many people at
+// each of its 24 nodes, without its limits.
+func TestReferenceCompany(t *testing.T) {
+	if os.Getenv("PEOPLE") == "" {
+		t.Skip("it takes long: set PEOPLE=4")
+	}
+	p := exercise.Company96()
+	reference := p.People
+	p.People = int(number(t, "PEOPLE"))
+	result := playTurnover(t, p)
+	if p.People == reference {
+		checkTurnover(t, result)
+	}
+}
