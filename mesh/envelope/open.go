@@ -215,7 +215,7 @@ func (a *attempt) see(o *Opened, seen *[]digest) (*Opened, error) {
 		*seen = append(*seen, o.digest)
 	}
 	if o.Clone {
-		if err := a.keyring.epochs.markRefresh(a.epoch); err != nil {
+		if err := a.keyring.epochs.markCloned(a.epoch); err != nil {
 			return nil, err
 		}
 	}
@@ -294,7 +294,7 @@ func (a *attempt) own() error {
 	if err != nil {
 		return err
 	}
-	if err := a.keyring.epochs.markRefresh(a.epoch); err != nil {
+	if err := a.keyring.epochs.markCloned(a.epoch); err != nil {
 		return err
 	}
 	if u.form == FormUnsigned { // the other device could have made it, so it proves no copy

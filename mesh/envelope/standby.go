@@ -61,14 +61,26 @@ func (t *epochTable) newest(c ConversationID) *epoch {
 		if e.pending || alsoSpreading {
 			continue
 		}
-		// An epoch that was reset stays in use, so that it is replaced: the one on standby is older
-		// than the cause.
 		if t.spent(e) || !latest.roster.within(e.roster) {
 			break
 		}
 		return e
 	}
 	return latest
+}
+
+// markCloned ends an epoch in which a device was found to be copied, and the epochs on standby,
+// which the copy can open too.
+func (t *epochTable) markCloned(e *epoch) error {
+	for _, o := range t.conversations[e.op.Conversation] {
+		if o != e && !t.spreading(o) {
+			continue
+		}
+		if err := t.markRefresh(o); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hasSuccessor reports whether e is in use only until a later epoch has spread.

@@ -167,11 +167,14 @@ func TestACloneAlarmIsNotAnsweredByAnEpochOnStandby(t *testing.T) {
 	first := c.change(c.all[0], TransportCold, 3).ID
 	c.ahead(c.all[0], 1)
 	witness := c.all[2]
-	if err := witness.epochs.markRefresh(witness.epochs.byID[first]); err != nil {
+	if err := witness.epochs.markCloned(witness.epochs.byID[first]); err != nil {
 		t.Fatal(err)
 	}
-	if id, ok := witness.EpochFor(witness.inUse(t, first).Conversation, nil); ok {
-		t.Errorf("%v is offered after the alarm, want a new epoch", id)
+	for _, when := range []string{"during", "after"} {
+		if id, ok := witness.EpochFor(witness.inUse(t, first).Conversation, nil); ok {
+			t.Errorf("%v is offered %s the standby, want a new epoch", id, when)
+		}
+		c.pass(time.Hour)
 	}
 }
 

@@ -97,7 +97,7 @@ func (is *Issuer) review(ctx context.Context, c identity.Conversation, standing 
 	newest, held := ep.Ring.Newest(ep.SealedAs(c))
 	info, _ := ep.Ring.Info(newest)
 	if info.Worn {
-		ep.wornFor(newest) // its last day begins now, even if nobody writes
+		ep.wornFor(info) // its last day begins now, even if nobody writes
 	}
 	active := is.isActive(c)
 	wanted := is.rooms[c] != nil && is.rooms[c].wanted
@@ -235,7 +235,7 @@ func (is *Issuer) Awaits(r *history.Record) bool {
 	until := is.turnAt(n, turn, false)
 	is.due = min(is.due, until)
 	if !r.Live() {
-		until = min(until, turn.since+is.epochs.writerWait(n))
+		until = min(until, turn.since+n.path.WriterWait(is.epochs.awaitedKeepers(n)))
 	}
 	if !n.Blocks() || !n.path.Slow() || now >= until {
 		return false

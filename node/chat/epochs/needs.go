@@ -46,7 +46,7 @@ func (ep *Epochs) assess(c identity.Conversation) (n roomNeed, ok bool) {
 	serving, serves := ep.servingEpoch(c, n.members, others, true)
 	switch {
 	case serves && (serving != newest || info.HasSuccessor):
-	case serves && ep.isWorn(info):
+	case serves && info.Worn:
 		n.Need = turns.Renewal
 	case serves && info.Large && n.lacksTree() && !ep.hasEarlierRelease(n.members):
 		n.Need = turns.Spare
@@ -58,7 +58,7 @@ func (ep *Epochs) assess(c identity.Conversation) (n roomNeed, ok bool) {
 	case info.Due || !info.Large:
 		n.Need = turns.Full
 	default:
-		n.Need = turns.Join
+		n.Need = turns.Join // or a live chain is too long: a step meets both
 	}
 	return n, true
 }
@@ -91,8 +91,8 @@ func (ep *Epochs) keeperWait(n roomNeed) (wait time.Duration, keeps bool) {
 	return n.path.KeeperWait(rank), n.Need == turns.Removal && rank >= 0
 }
 
-// writerWait returns how long after a removal the other members leave the key to the keepers.
-func (ep *Epochs) writerWait(n roomNeed) time.Duration {
+// awaitedKeepers returns how many keepers may meet a need before any other member has to.
+func (ep *Epochs) awaitedKeepers(n roomNeed) int {
 	if n.Need != turns.Removal {
 		return 0
 	}
@@ -100,7 +100,7 @@ func (ep *Epochs) writerWait(n roomNeed) time.Duration {
 	if !n.allTrees {
 		keepers += 1 + maxRankedHolders // of a tree that was dealt before this device joined
 	}
-	return n.path.WriterWait(keepers)
+	return keepers
 }
 
 // rankWait returns how long this device leaves a need to the members before it. It returns false
@@ -115,5 +115,5 @@ func (ep *Epochs) rankWait(n roomNeed) (time.Duration, bool) {
 	if rank < 0 {
 		return 0, false
 	}
-	return ep.writerWait(n) + n.path.Wait(n.Need, rank), true
+	return n.path.KeepersTurn(ep.awaitedKeepers(n)) + n.path.Wait(n.Need, rank), true
 }

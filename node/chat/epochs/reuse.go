@@ -56,7 +56,7 @@ func (ep *Epochs) reuse(c identity.Conversation, members []envelope.Member, othe
 	for _, id := range slices.Backward(ids[:slices.Index(ids, newest)+1]) {
 		info, _ := ep.Ring.Info(id)
 		due := info.Due && !ep.servesThoughDue(info, others)
-		if due || info.Unused || !info.Border.IsZero() || ep.Ring.Spent(id) || ep.unconfirmed(id) {
+		if due || ep.chainTooLong(info) || info.Unused || !info.Border.IsZero() || ep.Ring.Spent(id) || ep.unconfirmed(id) {
 			break
 		}
 		if ep.fits(info, members, others) {

@@ -16,7 +16,7 @@ import (
 // wornGrace is how long a key serves after this device has first found it worn.
 const wornGrace = envelope.RefreshAge - envelope.RenewalAge
 
-// positionMargin leaves a fifth of the longest jump along a live chain for the renewal.
+// positionMargin leaves a fifth of the longest jump along a live chain for the change of epoch.
 const positionMargin = 5
 
 // pathTo describes the way to a room's members. It does not use the keyring.
@@ -24,29 +24,32 @@ func (ep *Epochs) pathTo(members []envelope.Member, others []identity.UserID) tu
 	return turns.Path{Devices: len(members) - 1, RateBps: ep.Cfg.SlowestRate(others), Radio: ep.ByRadio(members)}
 }
 
-// isWorn reports whether it is time to make a key's successor. Positions count only when a reader
-// who has missed them all could soon open no further one.
-func (ep *Epochs) isWorn(info envelope.EpochInfo) bool {
+// chainTooLong reports whether a group's epoch has so many live positions of one device that a
+// reader who has missed them all could soon open no further one.
+func (ep *Epochs) chainTooLong(info envelope.EpochInfo) bool {
 	nears := func(jump int) bool { return info.Positions >= jump-jump/positionMargin }
-	if info.Worn || nears(envelope.MaxLiveJump) {
-		return true
+	if info.Group.IsZero() || !nears(envelope.MaxJump) {
+		return false
 	}
-	return nears(envelope.MaxJump) && ep.hasEarlierRelease(info.Members)
+	return nears(envelope.MaxLiveJump) || ep.hasEarlierRelease(info.Members)
 }
 
 // wornFor returns how long ago this device first found a key worn, and records that if it is now.
 // It returns wornGrace if the record cannot be stored.
-func (ep *Epochs) wornFor(id envelope.EpochID) time.Duration {
-	name := history.RecWorn + id.String()
+func (ep *Epochs) wornFor(info envelope.EpochInfo) time.Duration {
+	name := history.RecWorn + info.ID.String()
 	var since int64
-	if ep.recs.Read(name, &since) {
-		return time.Duration(ep.Elapsed()-since) * time.Second
+	if !ep.recs.Read(name, &since) {
+		since = ep.Elapsed()
+		if info.Stale { // the keyring forgets that at the next login
+			since -= int64(wornGrace / time.Second)
+		}
+		value, err := identity.Marshal(since)
+		if err != nil || ep.recs.PutRecord(name, value) != nil {
+			return wornGrace
+		}
 	}
-	value, err := identity.Marshal(ep.Elapsed())
-	if err != nil || ep.recs.PutRecord(name, value) != nil {
-		return wornGrace
-	}
-	return 0
+	return time.Duration(ep.Elapsed()-since) * time.Second
 }
 
 // servesThoughDue reports whether messages may still be sent in a room's key that is due.
@@ -54,5 +57,5 @@ func (ep *Epochs) servesThoughDue(info envelope.EpochInfo, others []identity.Use
 	if info.Reset || info.Stale {
 		return false
 	}
-	return info.HasSuccessor || ep.pathTo(info.Members, others).Slow() && ep.wornFor(info.ID) < wornGrace
+	return info.HasSuccessor || ep.pathTo(info.Members, others).Slow() && ep.wornFor(info) < wornGrace
 }

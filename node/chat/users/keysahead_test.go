@@ -299,7 +299,9 @@ func TestMembersWhoDisagreeStopMakingKeys(t *testing.T) {
 			d.node.hide(q.one(plain[:1]).user)
 			d.node.rosterChanged()
 		}
-		q.passFor(time.Hour, 10*time.Second, all)
+		if fullKeys(q.passFor(time.Hour, 10*time.Second, all), len(all)) == 0 {
+			t.Fatal("the disagreement has caused no key")
+		}
 		if made := q.passFor(3*time.Hour, time.Minute, all); len(made) != 0 {
 			t.Errorf("with nobody writing, hours later they make %v", classes(made))
 		}
@@ -307,33 +309,31 @@ func TestMembersWhoDisagreeStopMakingKeys(t *testing.T) {
 }
 
 func TestPositionsCauseNoRoomKey(t *testing.T) {
-	for _, earlierRelease := range []bool{false, true} {
+	for _, c := range []struct {
+		rate           uint64
+		earlierRelease bool // it opens no position beyond MaxJump
+		positions      int
+	}{{0, false, 3 * envelope.MaxJump}, {9600, false, 3 * envelope.MaxJump}, {0, true, envelope.MaxJump - 500}, {9600, true, envelope.MaxJump - 500}} {
 		inNetwork(t, 4, func(t *testing.T, q *squad) {
-			if earlierRelease {
+			if c.earlierRelease {
 				q.change(func() { q.one("D").user.lacks = identity.KindsOf(uint64(content.KindKeysAhead)) })
 			}
 			q.inContact(3)
+			q.onChannel(c.rate)
 			q.create(false, "BCD")
-			q.says("A", "moving")
+			before := q.epochOf("A", q.says("A", "moving"))
 			q.meetFor(6 * time.Minute)
-			q.onChannel(9600)
-			skipped := 3 * envelope.MaxJump
-			if earlierRelease {
-				skipped = envelope.MaxJump - 500
-			}
 			locked(t, q.one("A").session(), func(s *Session) error {
-				e, _ := s.parts.Epochs.Current(q.in)
-				for range skipped {
-					must(s.parts.Epochs.Ring.DraftLive(e))
+				for range c.positions {
+					must(s.parts.Epochs.Ring.DraftLive(before))
 				}
 				return nil
 			})
-			made := q.submits(func() { q.locate("A") })
-			q.spread(q.all)
+			position := q.locate("A")
+			q.meetFor(time.Minute)
 			q.wantPlaces("BCD", map[string]float64{"A": 48})
-			made = append(made, q.passFor(90*time.Minute, time.Minute, "ABCD")...)
-			if got := slices.ContainsFunc(made, func(b bundle.Bundle) bool { return b.Header.Kind == bundle.KindEpoch }); got != earlierRelease {
-				t.Errorf("after %d positions a key is made: %t, want %t", skipped, got, earlierRelease)
+			if changed := q.epochOf("A", position) != before; changed != c.earlierRelease {
+				t.Errorf("%+v: the position has a new key: %t, want %t", c, changed, c.earlierRelease)
 			}
 		})
 	}

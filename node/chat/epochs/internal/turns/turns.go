@@ -115,14 +115,17 @@ func (p Path) KeeperWait(rank int) time.Duration {
 	return time.Duration(min(rank, maxKeeperTurns-1)) * p.step()
 }
 
-// WriterWait returns how long after a removal a message waits for one of so many keepers. It never
-// exceeds the time of the full key that the writer makes otherwise.
-func (p Path) WriterWait(keepers int) time.Duration {
+// KeepersTurn returns how long after a removal the key is left to so many keepers.
+func (p Path) KeepersTurn(keepers int) time.Duration {
 	if keepers == 0 {
 		return 0
 	}
-	return min(time.Duration(min(keepers, maxKeeperTurns)+keeperSlack)*p.step(), p.fullKey())
+	return time.Duration(min(keepers, maxKeeperTurns)+keeperSlack) * p.step()
 }
+
+// WriterWait returns how much of KeepersTurn a message waits: no longer than the full key would
+// take that its writer makes otherwise.
+func (p Path) WriterWait(keepers int) time.Duration { return min(p.KeepersTurn(keepers), p.fullKey()) }
 
 // Wait returns how long the member of the given rank leaves a need to those before it. In each
 // further turn twice as many members join in, so few of them overlap, and the wait grows only with
