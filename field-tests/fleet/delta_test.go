@@ -101,8 +101,8 @@ func TestWrongResultOfADeltaBringsTheWholeBinary(t *testing.T) {
 
 func TestReleaseWithoutDeltasGetsTheWholeBinary(t *testing.T) {
 	const version = "9.0.0-fleet.test"
-	u := foundWith(t, shipped) // the old node opens its join link
-	u.join("bravo", compat.EarlierPrograms()["release3"](t))
+	u, release3 := foundBeside(t, compat.EarlierPrograms()["release3"])
+	u.join("bravo", release3)
 	u.admin("update", "add", version, u.variant(installed, version))
 	u.updated("bravo", "waiting", "")
 	u.offers(false, installed)

@@ -13,9 +13,9 @@ import (
 // Release 3 reads neither the store's journal nor the logs of the vaults.
 func TestRollbackToRelease3KeepsAllMessages(t *testing.T) {
 	const version = "9.0.0-fleet.test"
-	u := foundWith(t, shipped) // the old node opens its join link
+	u, release3 := foundBeside(t, compat.EarlierPrograms()["release3"])
 	u.ctx = t.Context()        // each wait has its own deadline
-	bravo := u.join("bravo", compat.EarlierPrograms()["release3"](t))
+	bravo := u.join("bravo", release3)
 	var old wire.Health
 	u.Must(bravo.API.Do(u.ctx, "GET", "/v1/health", nil, &old))
 	var texts []string

@@ -79,6 +79,13 @@ func foundWith(t *testing.T, program string) *unit {
 	return foundOn(t, scenario.NewRig(t), filepath.Join(programs, program))
 }
 
+// foundBeside returns a unit that a node of an earlier release can join, and that release's program.
+// The program is built before the unit's deadline runs: on a cold cache that takes minutes.
+func foundBeside(t *testing.T, release func(testing.TB) string) (*unit, string) {
+	program := release(t)
+	return foundWith(t, shipped), program
+}
+
 // foundOn starts the founder's node. In virtual time bin is not used.
 func foundOn(t *testing.T, r *scenario.Rig, bin string) *unit {
 	ctx, done := context.WithTimeout(context.Background(), 8*time.Minute)

@@ -165,8 +165,8 @@ func TestA24HangAndSolitudeGoBack(t *testing.T) {
 
 // Orders, reports and the program cross a node of the first version, and a stick.
 func TestA24ThroughOldNodeAndStick(t *testing.T) {
-	u := foundWith(t, shipped) // the old node opens its join link
-	old, carol, dora := u.join("bravo", compat.Old(t)), u.join("carol", u.program(installed)), u.join("dora", u.program(installed))
+	u, release1 := foundBeside(t, compat.Old)
+	old, carol, dora := u.join("bravo", release1), u.join("carol", u.program(installed)), u.join("dora", u.program(installed))
 	u.part(u.alpha, carol)
 	u.part(u.alpha, dora)
 	u.part(carol, dora)
