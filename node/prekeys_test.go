@@ -51,7 +51,9 @@ func TestARestartPublishesNothingAgain(t *testing.T) {
 		for _, k := range device.Prekeys {
 			list, err := identity.SignKinds(m.root.ID(), keys.Device, k, kinds)
 			check(err)
-			check(p.PublishPrekeys(t.Context(), device.ID, []prekey.Publication{{Prekey: k, Kinds: list}}))
+			node, err := identity.SignNodeClaim(m.root.ID(), keys.Device, k, h.ID())
+			check(err)
+			check(p.PublishPrekeys(t.Context(), device.ID, []prekey.Publication{{Prekey: k, Kinds: list, Node: &node}}))
 		}
 		if submitted != 2*i {
 			t.Errorf("round %d: %d prekeys were submitted", i, submitted)
