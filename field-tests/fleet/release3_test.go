@@ -14,7 +14,7 @@ import (
 func TestRollbackToRelease3KeepsAllMessages(t *testing.T) {
 	const version = "9.0.0-fleet.test"
 	u, release3 := foundBeside(t, compat.EarlierPrograms()["release3"])
-	u.ctx = t.Context()        // each wait has its own deadline
+	u.ctx = t.Context() // each wait has its own deadline
 	bravo := u.join("bravo", release3)
 	var old wire.Health
 	u.Must(bravo.API.Do(u.ctx, "GET", "/v1/health", nil, &old))
