@@ -151,6 +151,11 @@ func (d *channelDriver) receive(f heardFrame) {
 	if len(payloads) > 0 && d.fallback != nil {
 		d.fallback.Heard(d.host.node(broadcast.Name(payloads[0].From)), f.from)
 	}
+	d.deliver(now, payloads)
+}
+
+// deliver gives the engine the payloads of authentic frames.
+func (d *channelDriver) deliver(now time.Duration, payloads []frameauth.Payload) {
 	for _, p := range payloads {
 		if d.packet != nil {
 			p.Data = openedPacket(p)

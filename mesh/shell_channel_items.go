@@ -6,7 +6,6 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/internal/broadcast"
-	"outrider/mesh/internal/crossing"
 	"outrider/mesh/internal/step"
 )
 
@@ -20,10 +19,12 @@ func (d *channelDriver) apply(n step.ChannelUpdate) {
 		for i, it := range all {
 			all[i] = d.ranked(it)
 		}
-		d.engine.Reset(now, all)
-		d.host.bridge.queue = crossing.Queue{}
+		d.engine.Reset(now, d.host.bridge.queue.Rekey(all))
 	}
 	d.change(now, n.Changes)
+	if n.Reset {
+		d.deliver(now, d.auth.Reopen(now)) // the engine now has the keys of the new secret
+	}
 	for _, r := range n.Rechecks {
 		if r.Cause == RecheckForced {
 			d.host.bridge.queue.Named(r.Key)

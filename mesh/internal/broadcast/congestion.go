@@ -36,6 +36,12 @@ func (e *Engine) Foreign(now Time, size int, sent bool) {
 // measure learns rate, delay and loss from a frame's arrival.
 func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	m, t := &e.meter, e.timing()
+	if at < m.arrived-t.slot { // it has waited here for a hello or a secret, so the gap before it is unknown
+		if int16(h.seq-n.seq) > 0 {
+			n.seq = h.seq
+		}
+		return
+	}
 	lost := int(h.seq - n.seq - 1)
 	paired := h.flags&flagPaired != 0 && lost == 0
 	overflowed := lost >= 3 // a radio with a short queue drops frames, instead of delaying them much

@@ -44,7 +44,7 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 	for class, theirs := range digest {
 		e.onDigest(now, n, Class(class), theirs)
 	}
-	if n.confirmed {
+	if n.confirmed && now-at <= staleAfter {
 		e.receiveTalk(now, n, records)
 	}
 	if len(records) > 0 && !slices.ContainsFunc(records, func(r record) bool { return r.kind < kindTalk }) {

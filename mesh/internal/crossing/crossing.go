@@ -225,6 +225,39 @@ func (q *Queue) Release() {
 	}
 }
 
+// Rekey takes all stored items under new keys, as after a new network secret. Those that were waiting
+// keep their places. It returns the others, which the engine is to hold.
+func (q *Queue) Rekey(items []broadcast.Item) (entered []broadcast.Item) {
+	if len(q.tracks)+len(q.waiting) == 0 {
+		return items
+	}
+	byOrder := make(map[uint64]*waiter, len(q.waiting))
+	for _, w := range q.waiting {
+		byOrder[w.Order] = w
+	}
+	clear(q.waiting)
+	clear(q.tracks)
+	clear(q.entered)
+	q.changed = nil
+	for _, it := range items {
+		w := byOrder[it.Order]
+		if w == nil {
+			entered = append(entered, it)
+			continue
+		}
+		delete(byOrder, it.Order)
+		w.Key = it.Key
+		q.waiting[w.Key] = w
+		if w.series != 0 {
+			q.tracks[w.series] = &track{next: w}
+		}
+	}
+	for _, gone := range byOrder {
+		gone.queue.Remove(gone.place)
+	}
+	return entered
+}
+
 func front(queue *list.List) *waiter { return queue.Front().Value.(*waiter) }
 
 // Poll returns the items that enter now, the replaced positions that the engine is to forget,

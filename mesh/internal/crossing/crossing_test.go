@@ -1,7 +1,9 @@
 package crossing
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +19,7 @@ type model struct {
 	set     map[broadcast.Key]bool
 	newest  map[Series]broadcast.Key
 	series  map[broadcast.Key]Series
+	order   map[broadcast.Key]uint64
 	keys    broadcast.Key
 
 	spareAirtime time.Duration
@@ -26,14 +29,14 @@ type model struct {
 func newModel(c Channel) *model {
 	return &model{
 		channel: c, stored: map[broadcast.Key]bool{}, set: map[broadcast.Key]bool{},
-		newest: map[Series]broadcast.Key{}, series: map[broadcast.Key]Series{}, turns: map[Series]int{},
+		newest: map[Series]broadcast.Key{}, series: map[broadcast.Key]Series{}, turns: map[Series]int{}, order: map[broadcast.Key]uint64{},
 	}
 }
 
 func (m *model) write(class broadcast.Class, series Series, spare bool) broadcast.Key {
 	m.keys++
-	m.stored[m.keys], m.series[m.keys] = true, series
-	m.Add(m.now, Entry{Item: broadcast.Item{Key: m.keys, Class: class, Size: 300}, Spare: spare}, series)
+	m.stored[m.keys], m.series[m.keys], m.order[m.keys] = true, series, uint64(m.keys)
+	m.Add(m.now, Entry{Item: broadcast.Item{Key: m.keys, Class: class, Size: 300, Order: uint64(m.keys)}, Spare: spare}, series)
 	if series != 0 {
 		m.remove(m.newest[series])
 		m.newest[series] = m.keys
@@ -52,6 +55,30 @@ func (m *model) purge(key broadcast.Key) {
 	m.Purged(key)
 	delete(m.set, key)
 	delete(m.stored, key)
+}
+
+// rekey gives every stored item a new key. What had not entered must not enter by that.
+func (m *model) rekey(t *testing.T) {
+	t.Helper()
+	var items []broadcast.Item
+	hadEntered := map[broadcast.Key]bool{}
+	for _, old := range slices.Sorted(maps.Keys(m.stored)) {
+		m.keys++
+		delete(m.stored, old)
+		m.stored[m.keys], m.series[m.keys], m.order[m.keys] = true, m.series[old], m.order[old]
+		m.newest[m.series[old]] = m.keys
+		hadEntered[m.keys] = m.set[old]
+		items = append(items, broadcast.Item{Key: m.keys, Order: m.order[old]})
+	}
+	clear(m.set)
+	for _, it := range m.Rekey(items) {
+		m.set[it.Key] = true
+	}
+	for key, want := range hadEntered {
+		if m.set[key] != want {
+			t.Fatalf("item %d is in the set after a new secret: %t, want %t", key, m.set[key], want)
+		}
+	}
 }
 
 func (m *model) pass(t *testing.T, d time.Duration) {
@@ -91,7 +118,7 @@ func TestEverythingStoredEntersAndNothingElseStays(t *testing.T) {
 		r, m := rand.New(rand.NewPCG(seed, 0)), newModel(narrow)
 		for range 300 {
 			some := broadcast.Key(1 + r.IntN(int(m.keys)+1))
-			switch r.IntN(9) {
+			switch r.IntN(10) {
 			case 0:
 				m.write([]broadcast.Class{broadcast.Mail, broadcast.Receipt, broadcast.Large}[r.IntN(3)], 0, true)
 			case 1, 2, 3:
@@ -102,6 +129,10 @@ func TestEverythingStoredEntersAndNothingElseStays(t *testing.T) {
 				m.purge(some)
 			case 6:
 				m.Named(some)
+			case 7:
+				if r.IntN(5) == 0 {
+					m.rekey(t)
+				}
 			default:
 				m.channel.Load = r.IntN(100)
 				m.pass(t, time.Duration(r.IntN(20_000))*time.Millisecond)

@@ -79,6 +79,7 @@ type Endpoint struct {
 
 	sessions sessions
 	early    []arrival
+	unread   []unreadFrame // on an IP channel
 	plans    []plan
 	handover handover
 	rejected uint64
@@ -104,6 +105,8 @@ type plan struct {
 	body    []byte
 	repeats int // if it is not answered
 	waits   int // times that it was postponed
+	// toKnown marks an offer to the known sessions. They need no hello, and may not need the offer.
+	toKnown bool
 }
 
 // New starts a session. Recheck must be called before frames are sealed or opened.
@@ -150,8 +153,11 @@ func (e *Endpoint) Recheck(now time.Duration) error {
 	if err := e.reload(now); err != nil {
 		return err
 	}
-	if len(former) > 0 && former[0].mark != e.keys[0].mark {
+	switch changed := len(former) > 0 && former[0].mark != e.keys[0].mark; {
+	case changed:
 		e.expectRequests(now)
+	case e.cfg.Packet == nil:
+		e.offerAgain(now)
 	}
 	return nil
 }
@@ -179,7 +185,11 @@ func (e *Endpoint) reload(now time.Duration) error {
 	e.keys, e.checked = keys, now
 	if len(former) > 0 && former[0].mark != keys[0].mark {
 		e.handover.offers = limit.Bucket{}
-		e.offerNewer(now, former[0])
+		if e.cfg.Packet == nil {
+			e.offerToNeighbours(now, former[0])
+		} else {
+			e.offerNewer(now, former[0])
+		}
 	}
 	if hello := e.cfg.Trust.Hello(); !bytes.Equal(hello, e.hello) {
 		e.hello = hello
@@ -218,14 +228,6 @@ func (e *Endpoint) judge(now time.Duration, s *session) {
 
 func (e *Endpoint) jitter() time.Duration {
 	return time.Duration(e.rand.Int64N(int64(e.cfg.Window()) + 1))
-}
-
-// spread stretches the timers of a hand-over, which takes several frames on a packet radio.
-func (e *Endpoint) spread() time.Duration {
-	if e.cfg.Packet != nil {
-		return 3
-	}
-	return 1
 }
 
 // renewalPeriod is how often a node that is not admitted is asked for a new certificate.
@@ -304,8 +306,13 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 		e.airtime(p.key).whos.Charge(now, e.period())
 		e.awaitAnswers(now)
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
-	case kindNewer: // who needs it may never have been able to read our hello
-		if now >= e.airtime(p.key).hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
+	case kindNewer:
+		if p.toKnown && !e.anybodyLags(now) {
+			e.cancel(p)
+			return nil
+		}
+		// Whoever else needs it may never have been able to read our hello.
+		if !p.toKnown && now >= e.airtime(p.key).hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
 			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
 	case kindHello:
@@ -350,6 +357,9 @@ func (e *Endpoint) Open(now, at time.Duration, raw []byte) (payloads []Payload, 
 		e.rejected++
 		if packet || looksLikeFrame(raw) {
 			e.unreadable(now)
+		}
+		if !packet && looksLikeFrame(raw) {
+			e.keepUnread(raw, at)
 		}
 	case f.session == e.id: // our own, looped back
 	case packet && !f.kind.signed() && f.isRepetition(now), f.kind == kindWho && e.isRecording(now, f):
@@ -472,7 +482,7 @@ func (e *Endpoint) introduced(now time.Duration, s *session, f frame) (payloads 
 	}
 	e.cancel(plan{kind: kindWho, key: f.key, name: s.id.name()})
 	if s.admitted && e.isOld(f.key) {
-		e.offerNewer(now, f.key)
+		e.usesOldSecret(now, s, f.key)
 	}
 	early := e.early
 	e.early = nil
@@ -516,7 +526,7 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 			e.onHandover(now, s, a.frame, message)
 		}
 	case e.isOld(a.key):
-		e.offerNewer(now, a.key)
+		e.usesOldSecret(now, s, a.key)
 	default:
 		e.caughtUp(s)
 		payloads = []Payload{{s.id.name(), a.at, a.body, a.signature == nil}}

@@ -23,7 +23,9 @@ func (t *trust) Held() []byte                                 { return nil }
 func (t *trust) Give(identity.NodeID, []byte) ([]byte, error) { return t.keys[0], nil }
 
 func (t *trust) Take(_ identity.NodeID, key []byte) error {
-	t.keys = append([][]byte{key}, t.keys...)
+	if len(key) > 0 {
+		t.keys = append([][]byte{key}, t.keys...)
+	}
 	return nil
 }
 

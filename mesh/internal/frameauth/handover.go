@@ -19,6 +19,7 @@ type handover struct {
 	offers, requests limit.Bucket
 	guesses          limit.Bucket
 	guess            int
+	grantFresh       time.Duration // until when a new secret is taken to be the one that was granted
 }
 
 const (
@@ -39,7 +40,10 @@ func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
 	if e.cfg.Packet != nil && len(e.sessions) <= fewSessions {
 		p.due = now + e.jitter()
 	}
-	if !slices.ContainsFunc(e.plans, p.same) && e.handover.offers.Allow(now, 4*e.period(), 6) {
+	switch i := slices.IndexFunc(e.plans, p.same); {
+	case i >= 0 && e.plans[i].toKnown:
+		e.plans[i].due = min(e.plans[i].due, p.due)
+	case i < 0 && e.handover.offers.Allow(now, 4*e.period(), 6):
 		e.plan(p)
 	}
 }
@@ -59,6 +63,9 @@ func (e *Endpoint) unreadable(now time.Duration) {
 
 func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []byte) {
 	e.extendHandover(now, f.key)
+	if f.kind == kindRequest {
+		s.lag.asked = true // whichever giver it asks
+	}
 	var err error
 	switch {
 	case f.kind == kindNewer && len(message) == len(mark{}):
@@ -76,7 +83,7 @@ func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []
 
 func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, theirs mark) (err error) {
 	if theirs == e.keys[0].mark {
-		e.cancel(plan{kind: kindNewer, key: under})
+		e.overheardOffer(now, under)
 		e.caughtUp(s)
 	}
 	h := &e.handover
@@ -100,7 +107,7 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 // its answer, so the time grows with the number of nodes, up to a squad.
 func (e *Endpoint) requestDelay() time.Duration {
 	if e.cfg.Packet == nil {
-		return 3 * e.jitter()
+		return e.requestWindows() * e.jitter()
 	}
 	return time.Duration(min(max(len(e.sessions)*len(e.sessions)/5, 1), 9)) * e.jitter()
 }
@@ -108,16 +115,19 @@ func (e *Endpoint) requestDelay() time.Duration {
 // repeatDelay is how long a plan waits for its answer. Among few packet radios no other hand-overs
 // delay a grant, so a lost fragment is asked for sooner. The last attempt still allows for a busy giver.
 func (e *Endpoint) repeatDelay(p plan) time.Duration {
+	if e.cfg.Packet == nil {
+		return (e.requestWindows()+1)*e.cfg.Window() + e.jitter()/4
+	}
 	if p.kind == kindNewer {
 		return e.cfg.Window() + e.jitter()/2
 	}
 	if e.quickHandover() && p.kind == kindRequest && p.repeats > 2 {
 		return e.cfg.Window() + e.jitter()/4 // until the first fragment; see awaitFragment
 	}
-	if e.cfg.Packet != nil && p.kind == kindRequest && p.repeats > 1 && len(e.sessions) <= fewSessions {
+	if p.kind == kindRequest && p.repeats > 1 && len(e.sessions) <= fewSessions {
 		return 2*e.cfg.Window() + e.jitter()/2
 	}
-	return 4*e.cfg.Window() + e.spread()*e.jitter()
+	return 4*e.cfg.Window() + 3*e.jitter()
 }
 
 func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, request []byte) error {
@@ -140,6 +150,7 @@ func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, req
 		e.cfg.Packet.Rekeyed(s.id.name()) // the engine's frames follow the grant
 	}
 	if err == nil {
+		s.lag.grantedUnder = under
 		e.plan(plan{kind: kindGrant, key: under, name: s.id.name(), due: now, body: append(binary.BigEndian.AppendUint32(nil, s.id.name()), sealed...)})
 	}
 	return err
@@ -150,7 +161,7 @@ func (e *Endpoint) onGrant(now time.Duration, s *session, sealed []byte) error {
 	if err != nil {
 		return err
 	}
-	e.handover.key = nil
+	e.handover.key, e.handover.grantFresh = nil, now+e.cfg.Window()
 	e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
 	if err := e.cfg.Trust.Take(s.node, given); err != nil {
 		return err

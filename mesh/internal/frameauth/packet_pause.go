@@ -18,6 +18,8 @@ const (
 type lag struct {
 	secret       mark
 	open         bool
+	asked        bool      // it has sent a request
+	grantedUnder *groupKey // if this node has answered one
 	since, until time.Duration
 }
 
@@ -82,8 +84,9 @@ func (e *Endpoint) lags(now time.Duration, s *session) {
 
 // caughtUp takes a sign that a session has the newest secret.
 func (e *Endpoint) caughtUp(s *session) {
-	if s.lag.open {
-		s.lag.open = false
+	lagged := s.lag.open
+	s.lag.open = false
+	if lagged && e.cfg.Packet != nil {
 		e.cfg.Packet.Rekeyed(s.id.name())
 	}
 }

@@ -26,8 +26,8 @@ type session struct {
 	replays  cla.ReplayWindow
 	message  assembly
 	claim    [claimSize]byte
+	lag      lag
 	chain    assembly // on a packet radio
-	lag      lag      // the same
 	grant    grant    // the same
 
 	frames, grants, asks limit.Bucket

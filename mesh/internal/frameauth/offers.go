@@ -1,0 +1,117 @@
+package frameauth
+
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh/internal/limit"
+)
+
+// While a new network secret is handed over on an IP channel, urgent messages wait for it. So a node
+// that gets one offers it at once, and again while a neighbour has neither asked for it nor used it.
+// A node without it keeps the frames that it cannot decrypt, so that they need not be sent again.
+
+const (
+	ipOfferRepeats = 3
+	// sessionsPerWindow is how many requests, with their grants, fit into one window.
+	sessionsPerWindow = 3
+	maxRequestWindows = 3
+	maxUnread         = 64
+	unreadLife        = time.Minute
+)
+
+// An unreadFrame is a frame that no known secret has decrypted.
+type unreadFrame struct {
+	raw []byte
+	at  time.Duration
+}
+
+// requestWindows is how many windows the requests of all nodes on an IP channel are spread over.
+func (e *Endpoint) requestWindows() time.Duration {
+	return time.Duration(min(max(len(e.sessions)/sessionsPerWindow, 1), maxRequestWindows))
+}
+
+// offerToNeighbours follows a new secret on an IP channel. If it came over this channel, its giver
+// is still serving the others.
+func (e *Endpoint) offerToNeighbours(now time.Duration, former *groupKey) {
+	for _, s := range e.sessions {
+		s.lag = lag{open: true}
+	}
+	due := now + e.jitter()/4
+	if now < e.handover.grantFresh {
+		due = now + e.repeatDelay(plan{kind: kindNewer})
+	}
+	e.planOffers(now, former, due)
+}
+
+// offerAgain follows a check of admissions, as after a revocation. Until then this node may have
+// withheld its newest secret, and answered requests with empty grants.
+func (e *Endpoint) offerAgain(now time.Duration) {
+	for _, s := range e.sessions {
+		if under := s.lag.grantedUnder; s.lag.open && under != nil {
+			s.lag, s.grants = lag{open: true}, limit.Bucket{}
+			e.planOffers(now, under, now+e.jitter()/4)
+		}
+	}
+}
+
+// usesOldSecret takes an admitted session's frame under an old secret.
+func (e *Endpoint) usesOldSecret(now time.Duration, s *session, under *groupKey) {
+	if e.cfg.Packet == nil {
+		s.lag.open, s.lag.asked = true, false
+	}
+	e.offerNewer(now, under)
+}
+
+func (e *Endpoint) planOffers(now time.Duration, under *groupKey, due time.Duration) {
+	e.extendHandover(now, under)
+	p := plan{kind: kindNewer, key: under, due: due, body: e.keys[0].mark[:], repeats: ipOfferRepeats, toKnown: true}
+	e.cancel(p)
+	e.plan(p)
+}
+
+// overheardOffer lets another node's offer stand for the next one of this node.
+func (e *Endpoint) overheardOffer(now time.Duration, under *groupKey) {
+	i := slices.IndexFunc(e.plans, plan{kind: kindNewer, key: under}.same)
+	if i < 0 {
+		return
+	}
+	if p := &e.plans[i]; p.toKnown && p.repeats > 0 {
+		p.repeats--
+		p.due = now + e.repeatDelay(*p)
+		return
+	}
+	e.plans = slices.Delete(e.plans, i, i+1)
+}
+
+// anybodyLags reports whether a running session has neither used the newest secret nor asked for it.
+func (e *Endpoint) anybodyLags(now time.Duration) bool {
+	for _, s := range e.sessions {
+		if s.admitted && s.lag.open && !s.lag.asked && now-s.heard < maxSilence {
+			return true
+		}
+	}
+	return false
+}
+
+func (e *Endpoint) keepUnread(raw []byte, at time.Duration) {
+	e.unread = append(e.unread[max(0, len(e.unread)+1-maxUnread):], unreadFrame{slices.Clone(raw), at})
+}
+
+// Reopen returns the payloads of the recent frames that arrived before the newest secret.
+func (e *Endpoint) Reopen(now time.Duration) (payloads []Payload) {
+	unread := e.unread
+	e.unread = nil
+	for _, u := range unread {
+		if now-u.at >= unreadLife {
+			continue
+		}
+		if _, ok := decrypt(e.keys[:1], u.raw); !ok {
+			e.unread = append(e.unread, u) // the next secret may be on its way
+			continue
+		}
+		more, _ := e.Open(now, u.at, u.raw)
+		payloads = append(payloads, more...)
+	}
+	return payloads
+}

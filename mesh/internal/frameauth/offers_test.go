@@ -1,0 +1,177 @@
+package frameauth
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"outrider/mesh/identity"
+)
+
+// acquainted returns endpoints on an IP channel that know each other.
+func acquainted(t *testing.T, n int) (all []*Endpoint, trusts []*trust) {
+	for i := range n {
+		e, tr := start(t, i+1)
+		e.rand = rand.New(rand.NewPCG(uint64(i), 2))
+		all, trusts = append(all, e), append(trusts, tr)
+	}
+	broadcastAll(t, time.Second, all...)
+	return all, trusts
+}
+
+func getNewSecret(t *testing.T, now time.Duration, e *Endpoint, tr *trust) {
+	tr.keys = append([][]byte{bytes.Repeat([]byte{1}, 32)}, tr.keys...)
+	if err := e.Recheck(now); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// exchange lets a span pass in which the endpoints hear each other's frames unless lost says
+// otherwise. It returns the kinds of the frames that were sent.
+func exchange(t *testing.T, from, span time.Duration, all []*Endpoint, lost func() bool) (sent []kind) {
+	for now := from; now < from+span; now += 10 * time.Millisecond {
+		for _, sender := range all {
+			frames, _, err := sender.Poll(now)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, raw := range frames {
+				f, _ := decrypt(sender.keys, raw)
+				sent = append(sent, f.kind)
+				for _, hearer := range all {
+					if hearer != sender && !lost() {
+						hearer.Open(now, now, raw)
+					}
+				}
+			}
+		}
+	}
+	return sent
+}
+
+func noLoss() bool { return false }
+
+func TestSilentNodesGetANewSecretWhicheverFrameIsLost(t *testing.T) {
+	for nth := range 24 {
+		all, trusts := acquainted(t, 4)
+		getNewSecret(t, time.Minute, all[0], trusts[0])
+		receptions := 0
+		exchange(t, time.Minute, 5*shortWindow(), all, func() bool {
+			receptions++
+			return receptions == nth
+		})
+		for i, e := range all {
+			if len(e.keys) != 2 {
+				t.Errorf("reception %d is lost: node %d has no new secret after five windows", nth, i)
+			}
+		}
+	}
+}
+
+func TestNoSecretIsOfferedToNodesThatUseIt(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	getNewSecret(t, time.Minute, all[0], trusts[0])
+	getNewSecret(t, time.Minute, all[1], trusts[1])
+	all[0].Open(time.Minute, time.Minute, all[1].Seal([]byte("text")))
+	all[1].Open(time.Minute, time.Minute, all[0].Seal([]byte("text")))
+	if sent := exchange(t, time.Minute, 20*time.Second, all, noLoss); len(sent) > 0 {
+		t.Errorf("frames of the kinds %v were sent", sent)
+	}
+}
+
+func TestOffersToAnAbsentNodeEnd(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	getNewSecret(t, time.Minute, all[0], trusts[0])
+	sent := exchange(t, time.Minute, time.Minute, all, func() bool { return true })
+	if len(sent) != 1+ipOfferRepeats {
+		t.Errorf("frames of the kinds %v were sent, want %d offers", sent, 1+ipOfferRepeats)
+	}
+}
+
+// A withholder's grants are empty until it has the revocation that led to its newest secret.
+type withholder struct {
+	*trust
+	hasRevocation bool
+}
+
+func (w *withholder) Give(peer identity.NodeID, held []byte) ([]byte, error) {
+	if !w.hasRevocation {
+		return nil, nil
+	}
+	return w.trust.Give(peer, held)
+}
+
+func TestAWithheldSecretFollowsItsRevocation(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	giver := &withholder{trust: trusts[0]}
+	all[0].cfg.Trust = giver
+	getNewSecret(t, time.Minute, all[0], trusts[0])
+	exchange(t, time.Minute, 3*time.Second, all, noLoss)
+	if len(all[1].keys) != 1 {
+		t.Fatal("a withheld secret was handed over")
+	}
+	giver.hasRevocation = true
+	now := time.Minute + 3*time.Second
+	if err := all[0].Recheck(now); err != nil {
+		t.Fatal(err)
+	}
+	exchange(t, now, 2*shortWindow(), all, noLoss)
+	if len(all[1].keys) != 2 {
+		t.Error("the secret has not followed the revocation within two windows")
+	}
+}
+
+func TestANodeThatStartsDuringAHandOverGetsTheSecret(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	getNewSecret(t, time.Minute, all[0], trusts[0])
+	exchange(t, time.Minute, 3*shortWindow()/2, all, noLoss)
+	late, _ := start(t, 9)
+	exchange(t, time.Minute+3*shortWindow()/2, 20*shortWindow(), append(all, late), noLoss)
+	if len(late.keys) != 2 {
+		t.Error("it has no new secret after 20 windows")
+	}
+}
+
+func TestFramesThatPrecedeTheirSecretOpenOnce(t *testing.T) {
+	all, trusts := acquainted(t, 3)
+	sender, revoked, hearer := all[0], all[1], all[2]
+	getNewSecret(t, time.Minute, sender, trusts[0])
+	getNewSecret(t, time.Minute, revoked, trusts[1])
+	now := 3 * time.Minute
+	hearer.Open(now-unreadLife, now-unreadLife, sender.Seal([]byte("old")))
+	flash := sender.Seal([]byte("flash"))
+	for _, raw := range [][]byte{flash, flash, revoked.Seal([]byte("forged"))} {
+		hearer.Open(now, now, raw)
+	}
+	hearer.cfg.Trust = refuser{trusts[2], revoked.cfg.Key.Public().NodeID()}
+	getNewSecret(t, now, hearer, trusts[2])
+	if got := hearer.Reopen(now); len(got) != 1 || string(got[0].Data) != "flash" {
+		t.Errorf("the payloads are %v, want the recent one of the admitted node", got)
+	}
+}
+
+// A refuser admits all nodes but one.
+type refuser struct {
+	*trust
+	node identity.NodeID
+}
+
+func (r refuser) Admit(peer identity.NodeID, hello []byte) (time.Time, error) {
+	if peer == r.node {
+		return time.Time{}, errors.New("revoked")
+	}
+	return r.trust.Admit(peer, hello)
+}
+
+func TestUnreadableFramesTakeBoundedMemory(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	getNewSecret(t, time.Minute, all[0], trusts[0])
+	for range 10 * maxUnread {
+		all[1].Open(time.Minute, time.Minute, all[0].Seal(nil))
+	}
+	if kept := len(all[1].unread); kept != maxUnread {
+		t.Errorf("%d frames are kept, want %d", kept, maxUnread)
+	}
+}
