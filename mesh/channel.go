@@ -69,10 +69,6 @@ func channelClass(idx *index.Index, slot uint32, e *index.Entry) broadcast.Class
 	return broadcast.Mail
 }
 
-// reportLifeSeconds tells a tracker's position from a key, which has the same kind of bundle and
-// lives as long as the network permits.
-const reportLifeSeconds = 24 * 60 * 60
-
 // channelItem describes an entry, and reports whether channels may offer it.
 func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 	e := idx.Entry(slot)
@@ -84,7 +80,7 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 	if e.Is(index.FlagDemoted) {
 		it.Queue = max(it.Queue, broadcast.Mail)
 	}
-	if e.Kind == uint8(bundle.KindEpoch) && e.Precedence == bundle.Routine && e.Life > reportLifeSeconds {
+	if e.IsKey() && e.Precedence == bundle.Routine {
 		it.Queue = broadcast.Large // a key that is made ahead, or forwarded to an archive: no reader waits for it
 	}
 	it.Confirm = it.Class == broadcast.Urgent && e.Kind != uint8(bundle.KindControl) && !idx.Flagged(slot, bundle.FlagLive)

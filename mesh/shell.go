@@ -402,6 +402,13 @@ func (s *Shell) Status() (st Status) {
 	return st
 }
 
+// KeyTime returns for how long, since the start, neighbours have been bringing bundles with conversation
+// keys. Each accounts for the time since the one before, up to 20 s.
+func (s *Shell) KeyTime() (d time.Duration) {
+	s.look(func(m *Machine, _ Time) { d = m.env.Keys.Total })
+	return d
+}
+
 // Elapsed returns the time this node has lived through. It waits until the
 // store is restored, and is zero when the agent ends before.
 func (s *Shell) Elapsed() time.Duration {

@@ -32,6 +32,8 @@ func (n *member) chatConfig() chat.Config {
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
 		Emergency:     pocket.Emergency,
+		ServesTAK:     func() bool { return n.bridge.Current() != nil },
+		KeyTime:       n.agent.KeyTime,
 		ArchiveKeeper: n.feed, ArchiveKeys: n.people, AllOverIP: func() bool { return monitor.AllOverIP(n.agent.Neighbours(), n.agent.Channels()) },
 		NodeOverIP: func(id identity.NodeID) bool {
 			return monitor.NodesOverIP(n.agent.Neighbours(), n.agent.Channels())[id]

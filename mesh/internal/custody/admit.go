@@ -250,6 +250,9 @@ func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []eviction, err er
 	} else {
 		cu.links.Ack(a.Link, a.Head.Num, frame.CodeDurable)
 		cu.countAccepted(a, e)
+		if e.IsKey() {
+			cu.env.Keys.Note(cu.env.Now)
+		}
 		if l := cu.links.Get(a.Link); l != nil {
 			l.ResetBackoff()                                      // reconciliation made progress
 			if e.Budget > 1 && cu.idx.Scope(e) == routing.Spray { // the sender keeps as many

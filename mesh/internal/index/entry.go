@@ -142,3 +142,10 @@ func (x *Index) NewEntry(id bundle.ID, h bundle.Header, size int, age uint32) En
 	e.Set(FlagArchive, h.Flags&bundle.FlagArchive != 0)
 	return e
 }
+
+// reportLifeSeconds tells a tracker's position from a key, which has the same kind of bundle and
+// lives as long as the network permits.
+const reportLifeSeconds = 24 * 60 * 60
+
+// IsKey reports whether the bundle carries a conversation's key.
+func (e *Entry) IsKey() bool { return e.Kind == uint8(bundle.KindEpoch) && e.Life > reportLifeSeconds }

@@ -18,6 +18,7 @@ type Env struct {
 	Generation Generation
 	Now        Time
 	Count      Counters
+	Keys       BusyTime // of the bundles with conversation keys that neighbours bring
 	out        []Output
 }
 

@@ -369,7 +369,7 @@ func Build(own history.Owner, below history.Parts, d Deps) Parts {
 	}
 	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offerCount), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
-	u.Issuer = &Issuer{Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: make(map[identity.Conversation]*roomTurn)}
+	u.Issuer = &Issuer{Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: make(map[identity.Conversation]*roomTurn), login: own.Cfg.Clock.Elapsed()}
 	u.Hist.OnShut(func() { u.Epochs.Ring, u.Recs.Vals = nil, nil })
 	u.Hist.OnShut(func() { clear(u.Epochs.spareKeys) })
 	return u

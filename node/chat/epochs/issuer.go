@@ -23,6 +23,9 @@ const (
 	changePause = 10 * time.Second
 	// maxKeeperSteps is how often a keeper makes a key for the same members while nobody writes.
 	maxKeeperSteps = 2
+	// untilPathKnown is how long a node needs after its start to learn of the slow nets behind a
+	// bridge node. A login may be that start.
+	untilPathKnown = time.Minute
 )
 
 // An Issuer makes the keys of a user's rooms in the background, when it is this device's turn (see
@@ -34,7 +37,8 @@ type Issuer struct {
 	epochs *Epochs
 
 	rooms    map[identity.Conversation]*roomTurn
-	reviewed time.Duration // by Clock.Elapsed, as all times here
+	login    time.Duration // by Clock.Elapsed, as all times here
+	reviewed time.Duration
 	due      time.Duration // of the next review
 	awaited  bool          // a message waits for a key
 	keeps    bool          // this device may keep a key tree
@@ -45,6 +49,7 @@ type Issuer struct {
 type roomTurn struct {
 	need    turns.Need
 	since   time.Duration     // when the need arose
+	keyTime time.Duration     // Config.KeyTime then
 	wanted  bool              // the user has written since
 	members [sha256.Size]byte // roomNeed.digest
 	changed time.Duration     // when the members last changed
@@ -119,7 +124,7 @@ func (is *Issuer) review(ctx context.Context, c identity.Conversation, standing 
 	// turns begin when they are in contact.
 	optional := n.Need != turns.Nothing && n.Need != turns.Removal && !(n.Blocks() && turn.wanted)
 	if turn.cutOff && optional {
-		turn.since = now
+		is.beginTurns(turn)
 	}
 	turn.cutOff = optional && (unasked || turn.wanted) && is.isCutOff()
 	if turn.cutOff {
@@ -166,10 +171,22 @@ func (is *Issuer) note(n roomNeed) *roomTurn {
 		turn.members, turn.changed, turn.served, turn.issued = members, now, false, 0
 	}
 	if n.Need != turn.need {
-		turn.need, turn.since, turn.wanted = n.Need, now, false
+		turn.need, turn.wanted = n.Need, false
+		is.beginTurns(turn)
 	}
 	turn.served = turn.served || !n.Blocks()
 	return turn
+}
+
+func (is *Issuer) beginTurns(turn *roomTurn) {
+	turn.since, turn.keyTime = is.Cfg.Clock.Elapsed(), is.keyTime()
+}
+
+func (is *Issuer) keyTime() time.Duration {
+	if is.Cfg.KeyTime == nil {
+		return 0
+	}
+	return is.Cfg.KeyTime()
 }
 
 // turnAt returns when this device meets a room's need, or chat.Never. Unless unasked is set, only a
@@ -187,11 +204,11 @@ func (is *Issuer) turnAt(n roomNeed, turn *roomTurn, unasked bool) time.Duration
 	if !turn.wanted && (!unasked || disputed) {
 		return chat.Never
 	}
-	wait, acts := is.epochs.rankWait(n)
-	switch {
-	case !acts:
+	wait, acts := is.epochs.rankWait(n, is.keyTime()-turn.keyTime)
+	if !acts {
 		return chat.Never
-	case n.Need == turns.Removal || turn.wanted:
+	}
+	if n.Need == turns.Removal || turn.wanted {
 		return turn.since + wait
 	}
 	return max(turn.since, turn.changed+turns.Settling) + wait
@@ -229,7 +246,7 @@ func (is *Issuer) Awaits(r *history.Record) bool {
 	}
 	now := is.Cfg.Clock.Elapsed()
 	if !turn.wanted && n.Need != turns.Removal {
-		turn.since = now
+		is.beginTurns(turn)
 	}
 	turn.wanted = true
 	until := is.turnAt(n, turn, false)
@@ -237,7 +254,12 @@ func (is *Issuer) Awaits(r *history.Record) bool {
 	if !r.Live() {
 		until = min(until, turn.since+n.path.WriterWait(is.epochs.awaitedKeepers(n)))
 	}
-	if !n.Blocks() || !n.path.Slow() || now >= until {
+	// All TAK clients send a position right after power-on, when the path may only seem fast.
+	pathMayBeSlow := r.Live() && n.Need != turns.Join
+	if pathMayBeSlow && !n.path.Slow() {
+		until = min(until, is.login+untilPathKnown)
+	}
+	if !n.Blocks() || !n.path.Slow() && !pathMayBeSlow || now >= until {
 		return false
 	}
 	is.due, is.awaited = min(is.due, until), true

@@ -104,8 +104,9 @@ func (ep *Epochs) awaitedKeepers(n roomNeed) int {
 }
 
 // rankWait returns how long this device leaves a need to the members before it. It returns false
-// if this device is not to act: a spare tree must not be lost together with the other one.
-func (ep *Epochs) rankWait(n roomNeed) (time.Duration, bool) {
+// if this device is not to act: a spare tree must not be lost together with the other one. keyTime
+// is for how long keys have been arriving at the node since the need arose.
+func (ep *Epochs) rankWait(n roomNeed, keyTime time.Duration) (time.Duration, bool) {
 	order := ep.ranked(n.in, n.members)
 	if n.Need == turns.Spare {
 		taken := keepersOf(n.soundTrees())
@@ -115,5 +116,5 @@ func (ep *Epochs) rankWait(n roomNeed) (time.Duration, bool) {
 	if rank < 0 {
 		return 0, false
 	}
-	return n.path.KeepersTurn(ep.awaitedKeepers(n)) + n.path.Wait(n.Need, rank), true
+	return n.path.KeepersTurn(ep.awaitedKeepers(n)) + n.path.Wait(n.Need, rank) + n.path.Pause(n.Need, rank, keyTime), true
 }

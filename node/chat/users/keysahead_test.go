@@ -137,6 +137,67 @@ func TestOneMemberMakesTheFirstKeyAhead(t *testing.T) {
 	}
 }
 
+// The nodes learn of the slow net only some seconds after the first positions.
+func TestPositionsAtPowerOnCauseOneKey(t *testing.T) {
+	onCommandNet(t, 12, func(t *testing.T, q *squad, all string) {
+		q.onChannel(0)
+		made := q.submits(func() { q.locate(all) })
+		made = append(made, q.submits(func() { q.rest(15 * time.Second) })...)
+		q.onChannel(9600)
+		q.spread(q.all)
+		made = append(made, q.passFor(5*time.Minute, time.Second, all)...)
+		if got := fullKeys(made, len(all)); got != 1 {
+			t.Errorf("%v keys were made, want 1", got)
+		}
+	})
+}
+
+func TestAPositionOnAFastPathWaitsOnlyInTheFirstMinute(t *testing.T) {
+	onCommandNet(t, 12, func(t *testing.T, q *squad, all string) {
+		q.onChannel(0)
+		made := q.submits(func() {
+			q.locate(all)
+			q.rest(20 * time.Second)
+		})
+		if got := fullKeys(made, len(all)); got != 1 {
+			t.Errorf("%v keys were made in 20 s, want that of the first in rank", got)
+		}
+		q.rest(42 * time.Second)
+		for _, name := range strings.Split(all, "") {
+			locked(t, q.one(name).session(), func(s *Session) error {
+				if !s.parts.Epochs.Started(q.in) {
+					t.Errorf("%s has made no key", name)
+				}
+				return nil
+			})
+		}
+	})
+}
+
+// The first member's key does not arrive, because other keys fill the channel.
+func TestSubstitutesWaitWhileKeysArrive(t *testing.T) {
+	onCommandNet(t, 12, func(t *testing.T, q *squad, all string) {
+		const fullKey = 11 * 3000 * 8 * time.Second / 9600
+		keysAmidOthers := func(d time.Duration) float64 {
+			return fullKeys(q.submits(func() {
+				for ; d > 0; d -= time.Second {
+					for _, n := range q.nodes {
+						n.keyTime.Add(int64(time.Second))
+					}
+					q.rest(time.Second)
+				}
+			}), len(all))
+		}
+		q.rest(time.Minute)
+		if got := keysAmidOthers(time.Minute + 4*fullKey); got != 1 {
+			t.Errorf("%v keys were made, want 1", got)
+		}
+		if keysAmidOthers(2*fullKey) == 0 {
+			t.Error("no substitute has acted after the longest pause")
+		}
+	})
+}
+
 func TestNodesThatAreCutOffMakeNoKeys(t *testing.T) {
 	onCommandNet(t, 9, func(t *testing.T, q *squad, all string) {
 		q.inContact(0)

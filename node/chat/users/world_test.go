@@ -191,6 +191,7 @@ type node struct {
 
 	packetRadio atomic.Bool
 	allOverIP   atomic.Bool
+	keyTime     atomic.Int64
 	slowestHop  atomic.Uint64    // bit/s of a radio of this node, behind which all others are
 	homes       sync.Map         // the nodes of some users, which are in contact over IP
 	waits       chat.Explanation // what Explain starts from
@@ -274,6 +275,7 @@ func (n *node) up() *node {
 		Policies: rulesOf{n}, Archive: &n.archive, ArchiveKeeper: n.keeper, ArchiveKeys: n.archiveKeys, Groups: n.groups, Emergency: testEmergency, Partners: n.partners,
 		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
 		NodeOverIP: func(identity.NodeID) bool { return true },
+		KeyTime:    func() time.Duration { return time.Duration(n.keyTime.Load()) },
 		SlowestHop: func([]identity.NodeID) (identity.NodeID, uint64) { return n.id, n.slowestHop.Load() },
 		Channel: func() (c chat.Channel) {
 			n.change(func() { c = n.channel })

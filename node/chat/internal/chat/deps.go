@@ -426,6 +426,10 @@ type Config struct {
 	// Unmarked keeps from relays which bundles are live positions and which are receipts, and
 	// which node hosts a device.
 	Unmarked bool
+	// KeyTime returns for how long keys have been arriving at this node, for whomever. It may be nil.
+	KeyTime func() time.Duration
+	// ServesTAK tells whether the node serves TAK clients, whose positions go to the built-in room. It may be nil.
+	ServesTAK func() bool
 }
 
 // Outgrown tells of a user whose keys were replaced by those of a later

@@ -60,8 +60,13 @@ const (
 	// aheadTurn is the least turn while a key still serves. Members count a key's age from its
 	// arrival, so their turns begin minutes apart.
 	aheadTurn, aheadTurnByRadio = 30 * time.Minute, time.Hour
-	// maxAheadWait, with envelope.MaxStandby, fits between envelope.RenewalAge and envelope.RefreshAge.
-	maxAheadWait = 11 * time.Hour
+	// maxAheadWait, with maxPause and envelope.MaxStandby, fits between envelope.RenewalAge and envelope.RefreshAge.
+	maxAheadWait = 10 * time.Hour
+
+	// maxPauseKeys is for the airtime of how many full keys the turns can be paused.
+	maxPauseKeys = 4
+	// maxPause bounds that on a packet radio.
+	maxPause = time.Hour
 
 	// minStandby is the least time that a key gets for spreading. A packet radio's duty cycle
 	// stretches it to hours.
@@ -146,6 +151,15 @@ func (p Path) Wait(n Need, rank int) time.Duration {
 		return after(p.fullKey())
 	}
 	return after(minFullTurn)
+}
+
+// Pause returns how much longer the members after the first wait, if keys have been arriving at their
+// node for some time. The awaited key may be among them, or share the channel with them.
+func (p Path) Pause(n Need, rank int, keyTime time.Duration) time.Duration {
+	if rank == 0 || n == Join {
+		return 0
+	}
+	return min(max(keyTime, 0), maxPauseKeys*p.fullKey(), maxPause)
 }
 
 // Ranked returns the members in the order in which they act for a room. The order differs between

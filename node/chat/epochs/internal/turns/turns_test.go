@@ -15,7 +15,7 @@ func TestWaitsKeepTheirBoundsOnAnyPath(t *testing.T) {
 	for range 2000 {
 		p := Path{Devices: 2 + random.IntN(envelope.MaxMembers-2), RateBps: uint64(random.IntN(2)) * 300 << random.IntN(14), Radio: random.IntN(4) == 0}
 		rank := random.IntN(p.Devices)
-		if got, most := p.Wait(Renewal, rank)+Settling+p.Standby(), envelope.RefreshAge-envelope.RenewalAge; got > most {
+		if got, most := p.Wait(Renewal, rank)+p.Pause(Renewal, rank, 24*time.Hour)+Settling+p.Standby(), envelope.RefreshAge-envelope.RenewalAge; got > most {
 			t.Fatalf("%+v, rank %d: a renewal takes %v, want at most %v", p, rank, got, most)
 		}
 		keepers := 1 + random.IntN(2*(1+envelope.MaxHolders))
@@ -27,7 +27,7 @@ func TestWaitsKeepTheirBoundsOnAnyPath(t *testing.T) {
 			t.Fatalf("%+v: a writer waits %v, but the last of %d keepers sends after %v", p, wait, keepers, last)
 		}
 		for _, need := range []Need{Full, Removal, Join, Renewal} {
-			if got := p.Wait(need, 0); got != 0 {
+			if got := p.Wait(need, 0) + p.Pause(need, 0, time.Hour); got != 0 {
 				t.Fatalf("%+v, need %d: the first in rank waits %v, want 0", p, need, got)
 			}
 		}
