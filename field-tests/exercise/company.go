@@ -39,7 +39,11 @@ type Company struct {
 	Seed  uint64
 	// People is how many are at each node in RunTurnover, two at least. RunCompany has one.
 	People int
-	TAK    bool // positions come from TAK clients and go to all, in the second phase only
+	// Brief ends RunTurnover after the first message, the positions and one revocation.
+	Brief bool
+	// Narrate, if set, is told the results so far after each step of RunTurnover.
+	Narrate func(format string, args ...any)
+	TAK     bool // positions come from TAK clients and go to all, in the second phase only
 	// Speech has each team on a radio open its room's push-to-talk channel in the first phase. In
 	// the second, somebody in each speaks for 10 s in every minute.
 	Speech bool

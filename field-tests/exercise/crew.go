@@ -20,6 +20,7 @@ type crew struct {
 	lost    map[int]bool // by node
 	teams   []team
 	taks    map[*member]*takDevice
+	begun   time.Time // a position's latitude tells the time since then
 }
 
 type team struct {
@@ -28,7 +29,7 @@ type team struct {
 }
 
 func newCrew(ctx context.Context, p Company, f CompanyField) *crew {
-	return &crew{run: newRun(ctx, Plan{Nodes: p.Nodes, Seed: p.Seed}, f), plan: p, nets: f, lost: map[int]bool{}, taks: map[*member]*takDevice{}}
+	return &crew{run: newRun(ctx, Plan{Nodes: p.Nodes, Seed: p.Seed}, f), plan: p, nets: f, lost: map[int]bool{}, taks: map[*member]*takDevice{}, begun: time.Now()}
 }
 
 // everybody lists the people who are not revoked.
@@ -169,10 +170,11 @@ func (c *crew) revokeLastNode() error {
 }
 
 // sendPositions connects everybody's TAK client, if the plan has them, and has it report a moving
-// position. The result disconnects them, and returns what has failed for people who are still there.
-func (c *crew) sendPositions() (stop func() error) {
+// position. The result disconnects them. It returns the ages of the positions that they then show of
+// people in other teams, and what has failed for people who are still there.
+func (c *crew) sendPositions() (stop func() (Delays, error)) {
 	if !c.plan.TAK {
-		return func() error { return nil }
+		return func() (Delays, error) { return nil, nil }
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	var clients sync.WaitGroup
@@ -185,18 +187,42 @@ func (c *crew) sendPositions() (stop func() error) {
 		}
 		device, phase := c.taks[m], time.Duration(c.draw(int(positionEvery/time.Millisecond)))*time.Millisecond
 		clients.Go(func() {
-			defer device.close()
-			begun := time.Now()
 			for wait := phase; errs[i] == nil && pause(ctx, wait); wait = positionEvery {
-				if err := device.report(ctx, 48+time.Since(begun).Seconds()/1e5); err != nil && ctx.Err() == nil && m.client() != nil {
+				if err := device.report(ctx, 48+time.Since(c.begun).Seconds()/1e5); err != nil && ctx.Err() == nil && m.client() != nil {
 					errs[i] = fmt.Errorf("position of %s: %w", m.name, err)
 				}
 			}
 		})
 	}
-	return func() error {
+	return func() (ages Delays, err error) {
 		cancel()
 		clients.Wait()
-		return errors.Join(errs...)
+		for _, m := range people {
+			ages = append(ages, c.farAges(c.taks[m])...)
+			c.taks[m].close()
+		}
+		slices.Sort(ages)
+		return ages, errors.Join(errs...)
 	}
+}
+
+// farAges returns the ages of the positions that a TAK client shows of people in other teams.
+func (c *crew) farAges(d *takDevice) (ages Delays) {
+	var shown map[string]float64
+	if d.stream != nil {
+		shown = d.shown()
+	}
+	for _, t := range c.teams {
+		if slices.Contains(t.people, d.member) {
+			continue
+		}
+		for _, other := range t.people {
+			age := Never
+			if latitude, ok := shown[other.name]; ok {
+				age = time.Since(c.begun) - time.Duration((latitude-48)*1e5*float64(time.Second))
+			}
+			ages = append(ages, age)
+		}
+	}
+	return ages
 }

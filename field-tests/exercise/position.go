@@ -101,10 +101,15 @@ func (d *takDevice) exchange(ctx context.Context, latitude float64) (map[string]
 	if err := d.report(ctx, latitude); err != nil {
 		return nil, err
 	}
+	return d.shown(), nil
+}
+
+// shown returns the highest latitude that the client has got of each user.
+func (d *takDevice) shown() map[string]float64 {
 	seen := map[string]float64{}
 	for _, e := range d.stream.All(takclient.Located) {
 		name, _, _ := strings.Cut(e.Callsign(), " ")
 		seen[name] = max(seen[name], e.Point.Lat)
 	}
-	return seen, nil
+	return seen
 }

@@ -27,22 +27,29 @@ const (
 var Events = []Event{FirstMessage, Join, Revocation, LostNode, Renewal}
 
 const (
-	// untilSpareKey is a little more than a room waits before it makes its spare key tree.
-	untilSpareKey = 35 * time.Minute
+	// untilConfirmed is a little more than the admin's node waits before it confirms the people who have
+	// joined, with a certificate for each. The rooms have made their spare key trees by then.
+	untilConfirmed = 65 * time.Minute
 	// keyLife is a little more than a room's key lasts.
 	keyLife = 7*24*time.Hour + time.Hour
 	// patience is how long anything may take before it counts as Never.
 	patience = 3 * time.Hour
 	// quietPercent is the airtime up to which a net counts as idle.
 	quietPercent = 20
-	// renewalFlashes are sent two minutes apart, so that some meet the new key on its way.
+	// renewalFlashes are sent a minute apart, so that some meet the new key on its way.
 	renewalFlashes = 5
+	// quietMinutes is how long the nets must be idle before the company counts as settled.
+	quietMinutes = 3
+	// positionSpan is how long positions are sent before their age is measured.
+	positionSpan = 4 * time.Minute
 )
 
 // A TurnoverResult has the delays of the FLASH messages to all at each event, and figures of the
 // company's last net.
 type TurnoverResult struct {
 	Flash       map[Event]Delays
+	Settling    time.Duration // from power-on until the first keys have spread
+	FarAge      Delays        // of positions between teams
 	LastReceipt time.Duration // of the first message
 	TeamAir     float64       // in per cent, while the teams talk among themselves
 	// RevocationBytes is the airtime of the two minutes after a revocation, less that of the two
@@ -53,17 +60,19 @@ type TurnoverResult struct {
 func (r TurnoverResult) String() string {
 	var parts []string
 	for _, e := range Events {
-		d := r.Flash[e]
-		parts = append(parts, fmt.Sprintf("%s %d/%d, slowest %v", e, d.Arrived(), len(d), d.Percentile(100)))
+		if d, played := r.Flash[e]; played {
+			parts = append(parts, fmt.Sprintf("%s %d/%d, median %v, slowest %v", e, d.Arrived(), len(d), d.Percentile(50), d.Percentile(100)))
+		}
 	}
-	return fmt.Sprintf("FLASH at %s; last receipt %v; revocation %d B; airtime of teams %.1f %%",
-		strings.Join(parts, "; "), r.LastReceipt.Round(100*time.Millisecond), r.RevocationBytes, r.TeamAir)
+	return fmt.Sprintf("settled after %v; FLASH at %s; last receipt %v; revocation %d B; airtime of teams %.1f %%; positions of other teams %d/%d, age p95 %v",
+		r.Settling.Round(time.Second), strings.Join(parts, "; "), r.LastReceipt.Round(100*time.Millisecond), r.RevocationBytes, r.TeamAir,
+		r.FarAge.Arrived(), len(r.FarAge), r.FarAge.Percentile(95))
 }
 
 // Check fails unless every FLASH has arrived, and the first was confirmed.
 func (r TurnoverResult) Check() (err error) {
-	for _, e := range Events {
-		if d := r.Flash[e]; len(d) == 0 || d.Arrived() < len(d) {
+	for e, d := range r.Flash {
+		if len(d) == 0 || d.Arrived() < len(d) {
 			err = errors.Join(err, fmt.Errorf("%s: %d of %d deliveries", e, d.Arrived(), len(d)))
 		}
 	}
@@ -80,7 +89,7 @@ type turnover struct {
 }
 
 // RunTurnover takes a company with p.People at each node through the Events, and stops all nodes.
-// With p.TAK, everybody sends positions during all but the first. The last node is the lost one.
+// With p.TAK, everybody sends positions around all but the first. The last node is the lost one.
 func RunTurnover(ctx context.Context, p Company, f CompanyField) (res TurnoverResult, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &turnover{crew: newCrew(ctx, p, f), result: TurnoverResult{Flash: map[Event]Delays{}}}
@@ -88,25 +97,50 @@ func RunTurnover(ctx context.Context, p Company, f CompanyField) (res TurnoverRe
 		cancel()
 		err = errors.Join(err, t.end())
 	}()
-	for _, step := range []func() error{t.found, t.deploy, t.firstMessage, t.teamTalk, t.quietRevocation, t.join, t.revocation, t.loseNode, t.renewal} {
+	steps := []func() error{t.found, t.deploy, t.firstMessage, t.positions, t.teamTalk, t.quietRevocation, t.join, t.revocation, t.loseNode, t.renewal}
+	if p.Brief {
+		steps = []func() error{t.found, t.deploy, t.firstMessage, t.positions, t.revocation}
+	}
+	for i, step := range steps {
 		if err := step(); err != nil {
 			return t.result, err
+		}
+		if p.Narrate != nil {
+			p.Narrate("step %d of %d, after %v: %v", i+1, len(steps), time.Since(t.begun).Round(time.Second), t.result)
 		}
 	}
 	return t.result, ctx.Err()
 }
 
+// deploy switches the company on before its rooms have keys. The first positions show which rooms
+// need one. They then stop, since they alone would keep a slow net busy.
 func (t *turnover) deploy() error {
 	if err := errors.Join(t.switchOff(), t.nets.Deploy(), t.switchOn()); err != nil {
 		return err
 	}
+	power := time.Now()
+	if err := t.underPositions(func() error { return nil }); err != nil {
+		return err
+	}
 	t.awaitQuiet()
+	t.result.Settling = time.Since(power) - quietMinutes*time.Minute
 	return nil
 }
 
-// awaitQuiet returns when all nets have been idle for three minutes.
+// positions measures how fresh the picture of the other teams is.
+func (t *turnover) positions() (err error) {
+	if !t.plan.TAK {
+		return nil
+	}
+	stop := t.sendPositions()
+	pause(t.ctx, positionSpan)
+	t.result.FarAge, err = stop()
+	return err
+}
+
+// awaitQuiet returns when all nets have been idle for quietMinutes.
 func (t *turnover) awaitQuiet() {
-	for quiet, end := 0, time.Now().Add(patience); quiet < 3 && time.Now().Before(end) && t.ctx.Err() == nil; {
+	for quiet, end := 0, time.Now().Add(patience); quiet < quietMinutes && time.Now().Before(end) && t.ctx.Err() == nil; {
 		quiet++
 		if slices.Max(netAirtime(t.ctx, t.nets, len(t.plan.Nets), time.Minute)) > quietPercent {
 			quiet = 0
@@ -171,9 +205,9 @@ func (t *turnover) firstMessage() error {
 	return nil
 }
 
-// teamTalk lets each team write in its room, when the spare keys have been made.
+// teamTalk lets each team write in its room, when the work that follows the set-up is over.
 func (t *turnover) teamTalk() error {
-	pause(t.ctx, untilSpareKey)
+	pause(t.ctx, untilConfirmed-time.Since(t.begun))
 	t.awaitQuiet()
 	before, begun := t.lastNetAirtime(), time.Now()
 	for time.Since(begun) < t.plan.Work && t.ctx.Err() == nil {
@@ -202,14 +236,7 @@ func (t *turnover) quietRevocation() error {
 	pause(t.ctx, span)
 	added := (t.lastNetAirtime() - middle) - (middle - begin)
 	t.result.RevocationBytes = int(added.Seconds() * float64(t.plan.Nets[len(t.plan.Nets)-1].Bps) / 8)
-	t.awaitSpareKey()
 	return nil
-}
-
-// awaitSpareKey lets the company replace a key tree that it may have lost with a person.
-func (t *turnover) awaitSpareKey() {
-	pause(t.ctx, untilSpareKey)
-	t.awaitQuiet()
 }
 
 // underPositions does something while everybody's TAK client sends positions, if the plan has them.
@@ -217,7 +244,8 @@ func (t *turnover) underPositions(do func() error) error {
 	stop := t.sendPositions()
 	pause(t.ctx, 2*positionEvery)
 	err := do()
-	return errors.Join(err, stop())
+	_, failed := stop()
+	return errors.Join(err, failed)
 }
 
 func (t *turnover) join() error {
@@ -234,9 +262,9 @@ func (t *turnover) join() error {
 	})
 }
 
-// afterRemoval sends a FLASH from the admin's node at once, and one from anywhere soon after.
-func (t *turnover) afterRemoval(e Event, remove func() error) error {
-	defer t.awaitSpareKey()
+// flashAfter sends a FLASH from the admin's node at once after a removal, and one from anywhere soon after.
+func (t *turnover) flashAfter(e Event, remove func() error) error {
+	t.awaitQuiet()
 	return t.underPositions(func() error {
 		if err := remove(); err != nil {
 			return err
@@ -245,9 +273,9 @@ func (t *turnover) afterRemoval(e Event, remove func() error) error {
 	})
 }
 
-func (t *turnover) revocation() error { return t.afterRemoval(Revocation, t.revokeSomebody) }
+func (t *turnover) revocation() error { return t.flashAfter(Revocation, t.revokeSomebody) }
 
-func (t *turnover) loseNode() error { return t.afterRemoval(LostNode, t.revokeLastNode) }
+func (t *turnover) loseNode() error { return t.flashAfter(LostNode, t.revokeLastNode) }
 
 // renewal switches the company on again when its keys are due.
 func (t *turnover) renewal() error {
@@ -262,7 +290,7 @@ func (t *turnover) renewal() error {
 	for range renewalFlashes {
 		senders = append(senders, t.anyone())
 	}
-	return t.underPositions(func() error { return t.flashes(Renewal, 2*time.Minute, senders...) })
+	return t.underPositions(func() error { return t.flashes(Renewal, time.Minute, senders...) })
 }
 
 // Company96 is Company24 with four people at each node.

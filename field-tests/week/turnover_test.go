@@ -37,12 +37,15 @@ func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
 		if e == exercise.LostNode {
 			most = time.Minute
 		}
-		if got := result.Flash[e].Percentile(100); got > most {
+		if got := result.Flash[e].Percentile(100); got == 0 || got > most {
 			t.Errorf("%s: the slowest FLASH takes %v, want at most %v", e, got, most)
 		}
 	}
 	if most := 30 * time.Second; result.LastReceipt > most {
 		t.Errorf("the last receipt takes %v, want at most %v", result.LastReceipt, most)
+	}
+	if result.FarAge.Arrived() < len(result.FarAge) {
+		t.Errorf("TAK clients show %d of %d positions of other teams", result.FarAge.Arrived(), len(result.FarAge))
 	}
 	if most := 10.0; result.TeamAir > most {
 		t.Errorf("the teams take %.1f %% of the command net, want at most %.0f", result.TeamAir, most)
@@ -50,7 +53,7 @@ func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
 }
 
 // TestReferenceCompany plays the company of 96 if PEOPLE=4. Other numbers put so many people at
-// each of its 24 nodes, without its limits.
+// each of its 24 nodes, without its limits; a larger company plays the brief turnover. WEEK_SEED applies.
 func TestReferenceCompany(t *testing.T) {
 	if os.Getenv("PEOPLE") == "" {
 		t.Skip("it takes long: set PEOPLE=4")
@@ -58,6 +61,11 @@ func TestReferenceCompany(t *testing.T) {
 	p := exercise.Company96()
 	reference := p.People
 	p.People = int(number(t, "PEOPLE"))
+	p.Brief = p.People > reference
+	p.Narrate = func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+	if os.Getenv("WEEK_SEED") != "" {
+		p.Seed = number(t, "WEEK_SEED")
+	}
 	result := playTurnover(t, p)
 	if p.People == reference {
 		checkTurnover(t, result)
