@@ -40,10 +40,10 @@ func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
 	if e.cfg.Packet != nil && len(e.sessions) <= fewSessions {
 		p.due = now + e.jitter()
 	}
-	switch i := slices.IndexFunc(e.plans, p.same); {
-	case i >= 0 && e.plans[i].toKnown:
-		e.plans[i].due = min(e.plans[i].due, p.due)
-	case i < 0 && e.handover.offers.Allow(now, 4*e.period(), 6):
+	switch planned := e.plannedOffer(under); {
+	case planned != nil && planned.toKnown:
+		planned.due = min(planned.due, p.due)
+	case planned == nil && e.handover.offers.Allow(now, 4*e.period(), 6):
 		e.plan(p)
 	}
 }
@@ -51,6 +51,9 @@ func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
 // unreadable tries the older keys in turn. If two admins each made a secret during a
 // partition, neither side can read the other's frames, but they share an older one.
 func (e *Endpoint) unreadable(now time.Duration) {
+	if slices.ContainsFunc(e.plans, func(p plan) bool { return p.toKnown }) {
+		return // it would take the place of the guess
+	}
 	every := 10 * e.period()
 	if e.cfg.Packet != nil { // frames of other networks look the same
 		every *= 6

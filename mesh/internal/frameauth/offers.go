@@ -48,7 +48,7 @@ func (e *Endpoint) offerToNeighbours(now time.Duration, former *groupKey) {
 // withheld its newest secret, and answered requests with empty grants.
 func (e *Endpoint) offerAgain(now time.Duration) {
 	for _, s := range e.sessions {
-		if under := s.lag.grantedUnder; s.lag.open && under != nil {
+		if under := s.lag.grantedUnder; under != nil && s.lagsAt(now) {
 			s.lag, s.grants = lag{open: true}, limit.Bucket{}
 			e.planOffers(now, under, now+e.jitter()/4)
 		}
@@ -72,22 +72,35 @@ func (e *Endpoint) planOffers(now time.Duration, under *groupKey, due time.Durat
 
 // overheardOffer lets another node's offer stand for the next one of this node.
 func (e *Endpoint) overheardOffer(now time.Duration, under *groupKey) {
-	i := slices.IndexFunc(e.plans, plan{kind: kindNewer, key: under}.same)
-	if i < 0 {
-		return
-	}
-	if p := &e.plans[i]; p.toKnown && p.repeats > 0 {
+	p := e.plannedOffer(under)
+	switch {
+	case p == nil:
+	case !p.toKnown:
+		e.cancel(*p)
+	case p.repeats > 0: // the last is sent, for a neighbour that hears only this node
 		p.repeats--
 		p.due = now + e.repeatDelay(*p)
-		return
 	}
-	e.plans = slices.Delete(e.plans, i, i+1)
+}
+
+// plannedOffer returns nil if no offer is planned under a secret.
+func (e *Endpoint) plannedOffer(under *groupKey) *plan {
+	i := slices.IndexFunc(e.plans, plan{kind: kindNewer, key: under}.same)
+	if i < 0 {
+		return nil
+	}
+	return &e.plans[i]
+}
+
+// lagsAt reports whether an admitted session may still be running without the newest secret.
+func (s *session) lagsAt(now time.Duration) bool {
+	return s.admitted && s.lag.open && now-s.heard < maxSilence
 }
 
 // anybodyLags reports whether a running session has neither used the newest secret nor asked for it.
 func (e *Endpoint) anybodyLags(now time.Duration) bool {
 	for _, s := range e.sessions {
-		if s.admitted && s.lag.open && !s.lag.asked && now-s.heard < maxSilence {
+		if s.lagsAt(now) && !s.lag.asked {
 			return true
 		}
 	}

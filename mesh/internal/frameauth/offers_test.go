@@ -123,6 +123,18 @@ func TestAWithheldSecretFollowsItsRevocation(t *testing.T) {
 	}
 }
 
+func TestAnOldHandOverIsNotReopened(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	getNewSecret(t, time.Minute, all[0], trusts[0])
+	exchange(t, time.Minute, time.Second, all, noLoss) // the taker leaves before it uses the secret
+	if err := all[0].Recheck(time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	if all[0].answersUnder(time.Hour, all[0].keys[1]) {
+		t.Error("questions under the old secret are answered an hour after the hand-over")
+	}
+}
+
 func TestANodeThatStartsDuringAHandOverGetsTheSecret(t *testing.T) {
 	all, trusts := acquainted(t, 2)
 	getNewSecret(t, time.Minute, all[0], trusts[0])

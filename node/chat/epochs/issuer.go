@@ -49,7 +49,7 @@ type Issuer struct {
 type roomTurn struct {
 	need    turns.Need
 	since   time.Duration     // when the need arose
-	keyTime time.Duration     // Config.KeyTime then
+	keyTime time.Duration     // Config.KeyTime when the turns began
 	wanted  bool              // the user has written since
 	members [sha256.Size]byte // roomNeed.digest
 	changed time.Duration     // when the members last changed
@@ -169,6 +169,9 @@ func (is *Issuer) note(n roomNeed) *roomTurn {
 	}
 	if members := n.digest(); members != turn.members {
 		turn.members, turn.changed, turn.served, turn.issued = members, now, false, 0
+		if !turn.wanted {
+			turn.keyTime = is.keyTime() // the turns begin after this change
+		}
 	}
 	if n.Need != turn.need {
 		turn.need, turn.wanted = n.Need, false
@@ -255,7 +258,7 @@ func (is *Issuer) Awaits(r *history.Record) bool {
 		until = min(until, turn.since+n.path.WriterWait(is.epochs.awaitedKeepers(n)))
 	}
 	// All TAK clients send a position right after power-on, when the path may only seem fast.
-	pathMayBeSlow := r.Live() && n.Need != turns.Join
+	pathMayBeSlow := r.Live() && r.Prec < bundle.Immediate && n.Need != turns.Join
 	if pathMayBeSlow && !n.path.Slow() {
 		until = min(until, is.login+untilPathKnown)
 	}
