@@ -143,7 +143,7 @@ func (s *Service) Run(ctx context.Context) error {
 				u.rosterChanged(ctx)
 			}
 			changed, later = nil, next
-			pause = time.After(min(max(rosterShare*time.Since(begin), minRosterPause), time.Second))
+			pause = time.After(min(rosterShare*time.Since(begin), time.Second))
 		case <-pause:
 			changed = later
 		case <-policy:
@@ -172,9 +172,6 @@ func (s *Service) Run(ctx context.Context) error {
 // rosterShare is how much of a processor it may take to look at everybody after a
 // change of the roster: one part in so many. Certificates come in crowds.
 const rosterShare = 20
-
-// minRosterPause lets such a crowd be handled together, even if the first look took no time.
-const minRosterPause = 20 * time.Millisecond
 
 var errStopped = &chat.Plain{Text: "the node is shutting down", Is: chat.ErrBusy}
 
