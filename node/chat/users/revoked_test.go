@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"outrider/mesh/identity/kdf"
@@ -89,7 +90,13 @@ func TestOwnOtherNodeIsNotTheRecipients(t *testing.T) {
 		second.up()
 		d.unlock()
 		p.da.text(p.bob, "zero")
-		p.settle()
+		// Alice learns Bob's node when it takes a key from hers, so no key may go by the second node.
+		for range 4 {
+			p.rest(3 * time.Second)
+			meet(p.a, p.b)
+			meet(p.a, second)
+		}
+		synctest.Wait()
 		p.b.down()
 		sent := p.da.text(p.bob, "x")
 		for range 3 {
