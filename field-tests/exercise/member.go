@@ -128,9 +128,17 @@ func (m *member) stop(powerCut bool) error {
 
 // look finds what arrived before the event stream was open.
 func (m *member) look(ctx context.Context) error {
-	var list struct{ Conversations []struct{ ID string } }
+	var list struct {
+		Conversations []struct {
+			ID     string
+			Unread int
+		}
+	}
 	err := m.do(ctx, "GET", "conversations", nil, &list)
 	for _, c := range list.Conversations {
+		if c.Unread == 0 { // each TAK position makes a conversation, and asking for all exceeds the node's rate limit
+			continue
+		}
 		var page struct{ Messages []wire.Message }
 		err = errors.Join(err, m.do(ctx, "GET", "conversations/"+c.ID+"/messages?limit=200", nil, &page))
 		for _, msg := range page.Messages {
