@@ -80,6 +80,9 @@ func (l *changeLog) since(revision uint64, clock identity.Clock) (users []identi
 	if revision < l.base || revision > current {
 		return nil, current, true
 	}
+	if revision == current {
+		return nil, current, false
+	}
 	users = slices.SortedFunc(slices.Values(l.users[revision-l.base:]), identity.UserID.Compare)
 	return slices.Compact(users), current, false
 }

@@ -16,6 +16,11 @@ func checkListing(t testing.TB, r *Roster) {
 	t.Helper()
 	r.mu.RLock()
 	want := r.allUsers()
+	for id := range r.state.users {
+		if cached, read := r.view(id), r.readView(id); !reflect.DeepEqual(cached, read) {
+			t.Errorf("the cache has %v, want %v", cached, read)
+		}
+	}
 	r.mu.RUnlock()
 	if got := r.Users(); !slices.Equal(got, want) {
 		t.Fatalf("Users() = %v, want %v", got, want)

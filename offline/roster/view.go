@@ -18,6 +18,7 @@ type register struct {
 	state   state
 	changed chan struct{}
 	listing listing
+	views   userViews
 }
 
 // Changed returns a channel that is closed at the next change of what the
@@ -67,7 +68,8 @@ type Device struct {
 func (r *register) User(id identity.UserID) (User, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.user(id)
+	p := r.view(id)
+	return p.user, p.known
 }
 
 // Heard returns what a user without a valid certificate is called, empty if
@@ -284,15 +286,10 @@ func (s *state) profileChain(p *object) identity.Chain {
 func (r *register) Devices(user identity.UserID) []Device {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	certs := r.current(user)
-	var out []Device
-	for id := range r.state.ofUser[user] {
-		d, ok := r.device(id)
-		if ok && d.User == user && slices.ContainsFunc(certs, func(o *object) bool { return o.cert.Key.ID() == d.Chain.Leaf().Issuer }) {
-			out = append(out, d)
-		}
+	out := slices.Clone(r.view(user).devices)
+	for i := range out {
+		out[i].Node = r.state.hostOf(out[i].ID)
 	}
-	slices.SortFunc(out, func(a, b Device) int { return a.ID.Compare(b.ID) })
 	return out
 }
 
@@ -325,21 +322,27 @@ func (r *register) DeviceCertificate(id identity.DeviceID) (c identity.Certifica
 func (r *register) Device(id identity.DeviceID) (Device, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	d, ok := r.device(id)
-	if !ok || !slices.ContainsFunc(r.current(d.User), func(o *object) bool { return o.cert.Key.ID() == d.Chain.Leaf().Issuer }) {
+	o := r.state.devices[id]
+	if o == nil {
 		return Device{}, false
 	}
-	return d, true
+	for _, d := range r.view(o.cert.UserID()).devices {
+		if d.ID == id {
+			d.Node = r.state.hostOf(id)
+			return d, true
+		}
+	}
+	return Device{}, false
 }
 
-// device makes the view of one device. The lock is held.
+// device makes the view of one device, without its node. The lock is held.
 func (r *register) device(id identity.DeviceID) (Device, bool) {
 	chain := r.state.deviceChain(id)
 	if !r.usable(chain) {
 		return Device{}, false
 	}
 	leaf := chain.Leaf()
-	d := Device{ID: id, User: leaf.UserID(), Key: leaf.Key, Chain: chain, Kinds: r.state.kindsOf(id), Node: r.state.hostOf(id)}
+	d := Device{ID: id, User: leaf.UserID(), Key: leaf.Key, Chain: chain, Kinds: r.state.kindsOf(id)}
 	if o := r.state.prekeys[id]; o != nil {
 		p := o.prekey
 		d.Prekey = &p
@@ -356,15 +359,7 @@ func (r *register) device(id identity.DeviceID) (Device, bool) {
 func (r *register) Conflicts(user identity.UserID) []identity.Certificate {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	certs := r.current(user)
-	if len(certs) < 2 {
-		return nil
-	}
-	var out []identity.Certificate
-	for _, o := range certs {
-		out = append(out, o.cert)
-	}
-	return out
+	return slices.Clone(r.view(user).conflicts)
 }
 
 // A Node is a box with a certificate published as a control object. Nodes
