@@ -52,7 +52,7 @@ type User struct {
 	Ended bool
 }
 
-// A Device is one user on one node.
+// A Device is one user on one node. Its chain and prekeys are shared, and must not be changed.
 type Device struct {
 	ID         identity.DeviceID
 	User       identity.UserID
