@@ -38,6 +38,8 @@ const (
 	wrapBytes = 3000
 	// stepBytes is the same for a key that goes to all in one message, over two radio hops.
 	stepBytes = 3600
+	// handoverBytes is the same for a new network secret, with the waits of its offers and requests.
+	handoverBytes = 18000
 	// assumedRadioBps stands for a reader's packet radio that this node has not measured.
 	assumedRadioBps = 1000
 
@@ -48,7 +50,7 @@ const (
 	// maxKeeperTurns is how many keepers of key trees have a turn of their own.
 	maxKeeperTurns = 6
 	// keeperSlack is how many turns more a writer waits. It may have heard of a revocation first, and
-	// the keepers hear of it only after the new network secret has crossed the slowest net.
+	// the step follows only after the new network secret has crossed the slowest net.
 	keeperSlack = 6
 	// minFullTurn spaces the members where a full key seems to take no time: a radio may be unknown.
 	minFullTurn = 30 * time.Second
@@ -115,9 +117,14 @@ func (p Path) Standby() time.Duration {
 }
 
 // KeeperWait returns how long after a removal the keeper of a key tree with the given rank sends
-// the step.
+// the step. A revocation crosses a net at once, but a step only after the new network secret. So the
+// first keeper gets that much longer, or the others would all send theirs before its step arrives.
+// By packet radio a turn is long enough for that.
 func (p Path) KeeperWait(rank int) time.Duration {
-	return time.Duration(min(rank, maxKeeperTurns-1)) * p.step()
+	if rank <= 0 {
+		return 0
+	}
+	return p.choose(p.airtime(handoverBytes), 0) + time.Duration(min(rank, maxKeeperTurns-1))*p.step()
 }
 
 // KeepersTurn returns how long after a removal the key is left to so many keepers.

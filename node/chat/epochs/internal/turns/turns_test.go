@@ -41,6 +41,13 @@ func TestASubstituteWaitsUntilAFullKeyCanHaveArrived(t *testing.T) {
 	}
 }
 
+func TestASecondKeeperWaitsForTheNetworkSecretAndTheFirstStep(t *testing.T) {
+	p := Path{Devices: 96, RateBps: 9600}
+	if first, second := p.KeeperWait(0), p.KeeperWait(1); first != 0 || second != 18*time.Second {
+		t.Errorf("the keepers wait %v and %v, want 0 and 18 s", first, second)
+	}
+}
+
 func TestMembersWhoKnowDifferentPeopleAgreeOnTheOrder(t *testing.T) {
 	var all []envelope.Member
 	for i := range byte(50) {
