@@ -280,6 +280,8 @@ func (d *channelDriver) pausedUntil() time.Duration {
 
 func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 	now := d.now()
+	handover, outdated := d.auth.Handover()
+	d.engine.Handover(handover)
 	if open := max(d.engine.Open(now), d.engine.RadioFree()); open > now {
 		return nil, min(open, d.engine.Tidy(now))
 	}
@@ -290,6 +292,9 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 	}
 	if free := d.engine.RadioFree(); free > d.now() {
 		return frames, free
+	}
+	if now < handover && outdated {
+		return frames, min(next, handover, d.engine.Tidy(now))
 	}
 	for {
 		alert := d.auth.Introduced() && d.engine.Alerting() // it needs only our own hello before it

@@ -192,6 +192,21 @@ func (e *Engine) yieldToUrgent(now Time) {
 	}
 }
 
+// urgentRepair returns until when a neighbour that is asking for an urgent item may be waiting for it.
+// Other content gives way meanwhile, since each round of a repair waits in two radios.
+func (e *Engine) urgentRepair() (until Time) {
+	if slices.ContainsFunc(e.out.jobs, func(j *job) bool { return j.Class == Urgent && j.Queue > Urgent }) {
+		return 0 // the answer is among that content
+	}
+	rtt := e.timing().rtt
+	for _, n := range e.near.all {
+		if n.fetching&(1<<Urgent) != 0 {
+			until = max(until, n.heard+rtt)
+		}
+	}
+	return until
+}
+
 func (e *Engine) quietAttemptPause(attempts int) time.Duration {
 	t := e.timingWithin(e.timing().frame / 2)
 	switch {
@@ -235,7 +250,7 @@ func (e *Engine) pollConfirm(now Time) (frame []byte, next Time) {
 	for _, a := range e.confirms.answers {
 		answer = min(answer, a.due)
 	}
-	switch at := max(min(attempt, answer), e.pacer.leaves); {
+	switch at := max(min(max(attempt, e.handover), answer), e.pacer.leaves); {
 	case at > now:
 		return nil, at
 	case e.out.busy(now)&(1<<Urgent) != 0:

@@ -35,6 +35,8 @@ type Engine struct {
 	talk  talker
 	calls callMeter
 
+	receipts promptReceipts
+
 	gate, urgentGate gate
 	budget           budget // of a packet radio
 	polledUrgent     bool   // see PolledUrgent
@@ -45,6 +47,7 @@ type Engine struct {
 	beacon   Time // when the digest needs a frame
 	probe    Time // when the rate needs a sample
 	backlog  Time // until when our last frame says that messages wait
+	handover Time // see Handover
 	rekeyed  Time // when a secret last passed to or from a neighbour on a packet radio
 	relieved Time // when feedback about all classes last had room
 	paired   bool // the next frame follows at once
@@ -88,9 +91,11 @@ func New(now Time, c Config) *Engine {
 	return e
 }
 
-// Reset replaces all items, at the start and when their keys change. Nothing is pushed,
-// except during a hold, and a few urgent messages that no neighbour is known to hold.
+// Reset replaces all items, at the start and when their keys change. Pushes that were
+// under way begin again. Nothing else is pushed, except during a hold, and a few urgent messages that
+// no neighbour is known to hold.
 func (e *Engine) Reset(now Time, items []Item) {
+	pushes := e.openPushes()
 	e.inventory = inventory{out: outbox{load: e.host.Load}, kept: archiveFeed{known: map[Key][]Name{}, due: never}}
 	for i := range e.comparers {
 		e.comparers[i].last = -never
@@ -101,6 +106,7 @@ func (e *Engine) Reset(now Time, items []Item) {
 	}
 	e.requeue(now, items)
 	e.repeatAlarms(now, items)
+	e.pushAgain(now, items, pushes)
 	e.beacon = now + e.within(e.timing().window)
 	if e.cfg.Packet != nil {
 		e.active, e.beacon = now, now+3*e.Window()+e.within(4*e.Window())
@@ -148,6 +154,7 @@ func (e *Engine) Add(now Time, it Item) {
 	e.active = now
 	if it.Confirm && it.Queue == Urgent {
 		e.yieldToUrgent(now)
+		e.expectReceipts(now)
 	}
 	// Whoever is there after a hold, or has been switched on and not been heard yet.
 	if e.gate.held && it.Own && it.Class <= Mail || len(e.near.all) == 0 && it.alarming() {
@@ -164,11 +171,11 @@ func (e *Engine) Add(now Time, it Item) {
 	case it.Own && it.Class == Live:
 		e.push(now, it, everybody, 200*time.Millisecond) // for the purge of the one before, if it needs one
 	case it.Own:
-		e.push(now, it, everybody, it.Queue.patience()/4)
+		e.push(now, it, everybody, e.patience(now, it.Queue)/4)
 	case it.Queue == Urgent:
 		e.push(now, it, everybody, e.within(t.window))
 	default: // it came over a link, which the neighbours may share
-		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, left: 3, due: now + it.Class.patience() + e.within(t.window)})
+		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, left: 3, due: now + e.patience(now, it.Class) + e.within(t.window)})
 	}
 }
 
@@ -180,12 +187,23 @@ func (e *Engine) senderOf(key Key) *neighbour {
 	return nil
 }
 
+// parityFromLoss is the loss, in per cent, from which an urgent item of several frames gets one more.
+const parityFromLoss = 5
+
 func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
 	copies := e.copies(now, it.Queue, len(targets))
 	if it.alarming() && len(e.near.all) == 0 && !e.gate.held && len(e.out.jobs) < blindAlarms {
 		copies = blindCopies
 	}
-	e.out.push(&job{Item: it, targets: targets, since: now, ready: now, due: now + wait, copies: copies})
+	j := &job{Item: it, targets: targets, since: now, ready: now, due: now + wait, copies: copies}
+	if e.prompt(now, it.Queue) {
+		j.copies = 0
+		e.receipts.pushed(it.Key)
+	}
+	if it.Queue == Urgent && e.meter.lossPercent() >= parityFromLoss {
+		j.parity = e.frameSize() / symbolSize
+	}
+	e.out.push(j)
 	e.follow(now, it, targets)
 }
 
@@ -235,7 +253,7 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 		}
 	}
 	if len(targets) > 0 {
-		e.push(now, it, targets, it.Queue.patience()/8+e.within(t.slot))
+		e.push(now, it, targets, e.patience(now, it.Queue)/8+e.within(t.slot))
 	}
 	if have.target != 0 || it.Class < Large && from.busyUntil(Large) <= now && (it.Class <= Mail || e.spare(now)) {
 		e.notices.add(have)

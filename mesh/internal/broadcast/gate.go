@@ -27,11 +27,11 @@ func (e *Engine) Open(now Time) Time {
 const slowFrame = time.Second
 
 // RadioFree returns when the radio of a very slow IP channel has sent this node's last frame.
-// It may drop another that comes sooner, be it a hello or a FLASH. Faster radios are always free.
-// At the start, nodes with an urgent message go first.
+// It may drop another that comes sooner, be it a hello or a FLASH. Faster radios are free,
+// except during a hand-over. At the start, nodes with an urgent message go first.
 func (e *Engine) RadioFree() Time {
 	if e.timing().frame <= slowFrame {
-		return 0
+		return min(e.pacer.leaves, e.handover)
 	}
 	free := max(e.pacer.leaves+e.pacer.rest, e.startup.clear)
 	if e.Alerting() {

@@ -23,6 +23,7 @@ type want struct {
 	latest  Time // until when that may wait for a busy holder
 	tries   int
 	passive bool // collected from what is heard, and never asked for
+	prompt  bool // see prompt.go
 	named   bool // all of it was asked for
 
 	part   *decoder
@@ -84,6 +85,13 @@ func (in *inbox) add(now Time, key Key, class Class, holder Name) *want {
 	return w
 }
 
+func (w *want) patience() time.Duration {
+	if w.prompt {
+		return 0
+	}
+	return w.class.patience()
+}
+
 func (w *want) holder() Name {
 	if len(w.holders) == 0 {
 		return 0
@@ -130,7 +138,7 @@ func (w *want) coveredBy(q request) bool {
 func (w *want) asked(now Time, t timing) {
 	w.named = w.named || w.part == nil
 	wait := t.rtt << max(w.tries-1, 0)
-	if w.class > Mail {
+	if w.class > Mail && !w.prompt {
 		wait *= 2
 	}
 	if len(w.holders) == 0 {
@@ -216,7 +224,7 @@ func (in *inbox) due(last Class, near *neighbours, t timing) Time {
 	at := never
 	for _, w := range in.foremost() {
 		if w.class <= last {
-			at = min(at, w.readyAt(near)+w.class.patience())
+			at = min(at, w.readyAt(near)+w.patience())
 		}
 	}
 	return at + t.window/1024*time.Duration(in.jitter)

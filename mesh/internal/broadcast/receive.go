@@ -150,6 +150,7 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 			return nil
 		}
 		w.passive = e.cfg.Packet != nil
+		w.prompt = e.prompt(now, class)
 	}
 	if class != Live && class != Large && (!n.covered || class == Urgent) && !e.barred(class) {
 		w.passive = false

@@ -25,7 +25,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		return
 	}
 	if e.premature(now, class) {
-		if class <= Mail { // the difference must come up again, and in a crowd the next digests are minutes away
+		if class <= Mail || e.prompt(now, class) { // the difference must come up again, and in a crowd the next digests are minutes away
 			e.beacon = min(e.beacon, now+e.interval(now)/8+e.within(e.interval(now)/4))
 		}
 		return
@@ -37,7 +37,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		first.sums = 4 * fewSums
 	case class == Receipt && !e.settled(now, n):
 		return
-	case class.patience() > 0:
+	case e.patience(now, class) > 0:
 		first.ready, first.due = max(first.ready, c.opened+3*class.patience()), never
 	default:
 		first.due += t.frame // the second copy of a lost frame may be on its way
@@ -56,6 +56,9 @@ func (e *Engine) premature(now Time, class Class) bool {
 		if now < n.busy[class] {
 			moving |= 1 << class
 		}
+	}
+	if e.prompt(now, class) && moving&(1<<class) != 0 && now < e.receipts.since+t.hold {
+		return true // the lists of their keys follow
 	}
 	if class == Receipt && moving&(1<<Urgent|1<<Mail|1<<Control) != 0 {
 		return now-e.comparers[class].last < 12*t.hold
@@ -100,7 +103,7 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 		if !n.confirmed {
 			n.probes++
 		}
-		if st.opening && c.open(now, diff, flux, t) && class <= Mail && st.repeats > 0 {
+		if st.opening && c.open(now, diff, flux, t) && (class <= Mail || e.prompt(now, class)) && st.repeats > 0 {
 			st.ready = now + t.rtt
 			st.due = now + t.rtt + e.backoff(t)
 			st.repeats--
@@ -135,7 +138,7 @@ func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
 			e.carried(n, r.class, key)
 		}
 	}
-	due := now + r.class.patience()/4
+	due := now + e.patience(now, r.class)/4
 	e.rand.Shuffle(len(onlyHere), func(i, j int) { onlyHere[i], onlyHere[j] = onlyHere[j], onlyHere[i] }) // it may refuse some for good
 	slices.SortStableFunc(onlyHere, func(a, b Key) int { return int(s.items[b].Rank) - int(s.items[a].Rank) })
 	for _, key := range onlyHere[:min(len(onlyHere), maxWantsOf)] {

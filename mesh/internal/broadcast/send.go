@@ -43,7 +43,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 		return e.sendAlone(now, j)
 	}
 	feedback := e.feedbackDue()
-	beacon := max(e.beacon, e.pacer.own)
+	beacon := max(e.beacon, e.pacer.own, e.handover)
 	if at := min(data, feedback, beacon); at > now {
 		return nil, min(next, at, confirm, talk)
 	}
@@ -77,7 +77,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if e.Alerting() && e.timing().frame > slowFrame { // the radio may drop the second frame of a pair
 		e.paired = false
 	}
-	if e.backlogged(now) { // queued frames show the rate too, and a pair would delay what is urgent
+	if e.backlogged(now) || now < e.handover { // queued frames show the rate too, and a pair would delay what is urgent
 		e.paired = false
 	}
 	return e.finish(now, b, 0), now
@@ -151,7 +151,7 @@ func (e *Engine) dataDue(now Time) Time {
 		senders := 0
 		yield := Time(0)
 		if class > Urgent {
-			yield = e.confirms.yield
+			yield = max(e.confirms.yield, e.urgentRepair())
 		}
 		for _, n := range e.near.all {
 			yield = max(yield, n.busyUntil(class))
@@ -168,6 +168,10 @@ func (e *Engine) dataDue(now Time) Time {
 	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
 	backlogged := e.backlogged(now)
 	for _, j := range e.out.jobs {
+		if j.Queue > e.lastClass(now) {
+			at = min(at, e.handover)
+			continue
+		}
 		at = min(at, max(e.dueBesideLive(j), ready[j.Queue]))
 		if old := backlogged && j.asker != 0 && j.Queue > Urgent; j.express() && !old {
 			at = min(at, max(j.due, express))
@@ -222,6 +226,7 @@ func (e *Engine) feedbackDue() Time {
 	for _, x := range e.echoes {
 		at = min(at, x.due)
 	}
+	at = max(at, min(e.feedbackUpTo(Urgent), e.handover))
 	return max(at, e.pacer.own, e.pacer.feedback.Ready(4*e.Window()))
 }
 
@@ -234,7 +239,7 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 		rider = Mail
 	}
 	for _, j := range e.out.order(now, now >= e.pacer.own) {
-		if j.ready > now || e.talk.pause.holds(now, j.Queue) || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
+		if j.ready > now || j.Queue > e.lastClass(now) || e.talk.pause.holds(now, j.Queue) || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
 			continue
 		}
 		if b.payload[Urgent] > 0 && j.Queue > Urgent && j.asker != 0 {
@@ -258,12 +263,14 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 	if now >= e.restrained() {
 		last = Kept
 	}
+	last = min(last, e.lastClass(now))
 	listFirst := now >= e.near.due
 	if listFirst {
 		e.near.fill(now, b, 0)
 	}
-	e.fillComparisons(now, b, Urgent)
-	e.fillComparisons(now, b, Mail)
+	for class := range min(last, Mail) + 1 {
+		e.fillComparisons(now, b, class)
+	}
 	if len(e.near.all) > 0 {
 		e.in.review(now, &e.near, e.host.Wants)
 		e.in.fill(now, b, e.in.foremost(), last, &e.near, e.timing())
@@ -272,7 +279,7 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 		return // the rest does not deserve a frame
 	}
 	e.notices.fill(b, last)
-	if last == Mail {
+	if last <= Mail {
 		return
 	}
 	if b.room() > e.frameSize()/4 || b.payload == (usage{}) {
@@ -356,6 +363,7 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	} else {
 		e.meter.used(now, size, b.payload)
 	}
+	e.listReceipts(now)
 	e.in.jitter = e.rand.Int64N(1024)
 	return b.buf
 }

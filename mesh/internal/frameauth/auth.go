@@ -226,8 +226,10 @@ func (e *Endpoint) judge(now time.Duration, s *session) {
 	s.admitted, s.judged = err == nil, now
 }
 
-func (e *Endpoint) jitter() time.Duration {
-	return time.Duration(e.rand.Int64N(int64(e.cfg.Window()) + 1))
+func (e *Endpoint) jitter() time.Duration { return e.within(e.cfg.Window()) }
+
+func (e *Endpoint) within(d time.Duration) time.Duration {
+	return time.Duration(e.rand.Int64N(int64(d) + 1))
 }
 
 // renewalPeriod is how often a node that is not admitted is asked for a new certificate.
@@ -276,7 +278,7 @@ func (e *Endpoint) Poll(now time.Duration) (frames [][]byte, next time.Duration,
 	}
 	for {
 		i := slices.IndexFunc(e.plans, func(p plan) bool { return p.due <= now })
-		if i < 0 || e.cfg.Packet != nil && len(frames) > 0 {
+		if i < 0 || len(frames) > 0 && (e.cfg.Packet != nil || now < e.handover.pause.until) {
 			break
 		}
 		frames = append(frames, e.carryOut(now, e.plans[i])...)
@@ -315,6 +317,8 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 		if !p.toKnown && now >= e.airtime(p.key).hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
 			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
+	case kindRequest:
+		e.extendPause(now)
 	case kindHello:
 		prefix = e.claim
 		p.body = e.hello
@@ -323,7 +327,7 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 	}
 	e.cancel(p)
 	if p.repeats > 0 {
-		p.repeats, p.due = p.repeats-1, now+e.repeatDelay(p)
+		p.repeats, p.due = p.repeats-1, now+e.repeatDelay(now, p)
 		e.plan(p)
 	}
 	if e.cfg.Packet != nil && p.kind != kindNewer {

@@ -19,6 +19,8 @@ type handover struct {
 	offers, requests limit.Bucket
 	guesses          limit.Bucket
 	guess            int
+	wanted           mark // of the secret that was last offered and unknown
+	pause            pause
 	grantFresh       time.Duration // until when a new secret is taken to be the one that was granted
 }
 
@@ -54,6 +56,9 @@ func (e *Endpoint) unreadable(now time.Duration) {
 	if slices.ContainsFunc(e.plans, func(p plan) bool { return p.toKnown }) {
 		return // it would take the place of the guess
 	}
+	if e.cfg.Packet == nil && e.requests() {
+		return // the frame is probably under the secret that is being requested
+	}
 	every := 10 * e.period()
 	if e.cfg.Packet != nil { // frames of other networks look the same
 		every *= 6
@@ -68,6 +73,7 @@ func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []
 	e.extendHandover(now, f.key)
 	if f.kind == kindRequest {
 		s.lag.asked = true // whichever giver it asks
+		e.extendPause(now)
 	}
 	var err error
 	switch {
@@ -100,26 +106,32 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 	}
 	if e.cfg.Packet != nil {
 		e.leaveSilentGiver()
+	} else { // a guess, with the hello before it, would only delay the hand-over
+		e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindNewer && !p.toKnown })
 	}
+	if h.wanted != theirs {
+		h.wanted, h.pause.again = theirs, 0
+	}
+	e.extendPause(now)
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
-	e.plan(plan{kind: kindRequest, key: under, due: now + e.requestDelay(), body: body, repeats: e.requestRepeats()})
+	e.plan(plan{kind: kindRequest, key: under, due: now + e.requestDelay(now), body: body, repeats: e.requestRepeats()})
 	return nil
 }
 
 // requestDelay spreads the requests of all who lack a secret. On a packet radio each takes long with
 // its answer, so the time grows with the number of nodes, up to a squad.
-func (e *Endpoint) requestDelay() time.Duration {
+func (e *Endpoint) requestDelay(now time.Duration) time.Duration {
 	if e.cfg.Packet == nil {
-		return e.requestWindows() * e.jitter()
+		return e.requestWindows() * e.within(e.handoverWindow(now))
 	}
 	return time.Duration(min(max(len(e.sessions)*len(e.sessions)/5, 1), 9)) * e.jitter()
 }
 
 // repeatDelay is how long a plan waits for its answer. Among few packet radios no other hand-overs
 // delay a grant, so a lost fragment is asked for sooner. The last attempt still allows for a busy giver.
-func (e *Endpoint) repeatDelay(p plan) time.Duration {
+func (e *Endpoint) repeatDelay(now time.Duration, p plan) time.Duration {
 	if e.cfg.Packet == nil {
-		return (e.requestWindows()+1)*e.cfg.Window() + e.jitter()/4
+		return (e.requestWindows()+1)*e.handoverWindow(now) + e.within(e.handoverWindow(now)/4)
 	}
 	if p.kind == kindNewer {
 		return e.cfg.Window() + e.jitter()/2

@@ -10,6 +10,7 @@ import (
 // While a new network secret is handed over on an IP channel, urgent messages wait for it. So a node
 // that gets one offers it at once, and again while a neighbour has neither asked for it nor used it.
 // A node without it keeps the frames that it cannot decrypt, so that they need not be sent again.
+// Other traffic pauses meanwhile.
 
 const (
 	ipOfferRepeats = 3
@@ -18,7 +19,45 @@ const (
 	maxRequestWindows = 3
 	maxUnread         = 64
 	unreadLife        = time.Minute
+	// pausePeriods is how seldom hand-overs of one secret cause a pause, in case one cannot succeed.
+	pausePeriods = 30
+	maxIPPause   = 12 // quiet windows
 )
+
+// A pause is the time in which an IP channel is left to a hand-over.
+type pause struct{ until, latest, again time.Duration }
+
+// extendPause follows a sign of a hand-over on an IP channel. The pause allows for one more request.
+func (e *Endpoint) extendPause(now time.Duration) {
+	p := &e.handover.pause
+	if e.cfg.Packet != nil {
+		return
+	}
+	if now >= p.again {
+		p.latest = now + maxIPPause*e.cfg.Quiet()
+		p.again = now + pausePeriods*e.period()
+	}
+	p.until = min(now+(e.requestWindows()+2)*e.cfg.Quiet(), p.latest)
+}
+
+// handoverWindow is the unit of a hand-over's delays on an IP channel. A pause empties the radios,
+// but a node that cannot read the others' frames does not measure that.
+func (e *Endpoint) handoverWindow(now time.Duration) time.Duration {
+	if now < e.handover.pause.until {
+		return min(e.cfg.Window(), e.cfg.Quiet()*5/4)
+	}
+	return e.cfg.Window()
+}
+
+// Handover returns until when an IP channel is left to a hand-over. Outdated says that this node is
+// asking for the secret, so that those who have it would not read its data.
+func (e *Endpoint) Handover() (until time.Duration, outdated bool) {
+	return e.handover.pause.until, e.requests()
+}
+
+func (e *Endpoint) requests() bool {
+	return slices.ContainsFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
+}
 
 // An unreadFrame is a frame that no known secret has decrypted.
 type unreadFrame struct {
@@ -37,9 +76,17 @@ func (e *Endpoint) offerToNeighbours(now time.Duration, former *groupKey) {
 	for _, s := range e.sessions {
 		s.lag = lag{open: true}
 	}
+	if e.keys[0].mark == e.handover.wanted { // it may have come by another medium
+		e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
+	} else {
+		e.handover.pause.again = 0
+	}
+	if e.anybodyLags(now) {
+		e.extendPause(now)
+	}
 	due := now + e.jitter()/4
 	if now < e.handover.grantFresh {
-		due = now + e.repeatDelay(plan{kind: kindNewer})
+		due = now + e.repeatDelay(now, plan{kind: kindNewer})
 	}
 	e.planOffers(now, former, due)
 }
@@ -79,7 +126,7 @@ func (e *Endpoint) overheardOffer(now time.Duration, under *groupKey) {
 		e.cancel(*p)
 	case p.repeats > 0: // the last is sent, for a neighbour that hears only this node
 		p.repeats--
-		p.due = now + e.repeatDelay(*p)
+		p.due = now + e.repeatDelay(now, *p)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -161,6 +162,65 @@ func TestFramesThatPrecedeTheirSecretOpenOnce(t *testing.T) {
 	getNewSecret(t, now, hearer, trusts[2])
 	if got := hearer.Reopen(now); len(got) != 1 || string(got[0].Data) != "flash" {
 		t.Errorf("the payloads are %v, want the recent one of the admitted node", got)
+	}
+}
+
+func TestANodeThatAsksForASecretGuessesNoOlderOne(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	for i, e := range all {
+		trusts[i].keys = append([][]byte{bytes.Repeat([]byte{2}, 32)}, trusts[i].keys...)
+		if err := e.Recheck(time.Second); err != nil {
+			t.Fatal(err)
+		}
+	}
+	exchange(t, time.Second, time.Minute, all, noLoss)
+	now := 2 * time.Minute
+	broadcastAll(t, now, all...)
+	getNewSecret(t, now, all[0], trusts[0])
+	all[1].Open(now, now, all[0].Seal([]byte("flash")))
+	sent := exchange(t, now, time.Second, all, noLoss)
+	if !slices.Contains(sent, kindGrant) || slices.Contains(sent, kindHello) {
+		t.Errorf("the hand-over takes the frames %v, want a grant and no hello", sent)
+	}
+}
+
+func TestAHandoverThatCannotSucceedPausesTheChannelBriefly(t *testing.T) {
+	all, trusts := acquainted(t, 3)
+	const begin, step, span = time.Minute, 50 * time.Millisecond, 10 * time.Minute
+	broadcastAll(t, begin, all...)
+	all[0].cfg.Trust = &withholder{trust: trusts[0]}
+	getNewSecret(t, begin, all[0], trusts[0])
+	paused := make([]time.Duration, len(all))
+	for now := begin; now < begin+span; now += step {
+		all[0].Open(now, now, all[1].Seal([]byte("under the old secret")))
+		exchange(t, now, step, all, noLoss)
+		for i, e := range all {
+			if until, _ := e.Handover(); now < until {
+				paused[i] += step
+			}
+		}
+	}
+	for i, d := range paused {
+		if d == 0 || d > span/20 {
+			t.Errorf("node %d pauses for %v of %v, want some, and a twentieth at most", i, d, span)
+		}
+	}
+}
+
+func TestASecretFromElsewhereEndsTheRequest(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	now := time.Minute
+	broadcastAll(t, now, all...)
+	all[0].cfg.Trust = &withholder{trust: trusts[0]}
+	getNewSecret(t, now, all[0], trusts[0])
+	exchange(t, now, shortWindow(), all, noLoss)
+	now += shortWindow()
+	if _, outdated := all[1].Handover(); !outdated {
+		t.Fatal("the node does not ask for the secret")
+	}
+	getNewSecret(t, now, all[1], trusts[1])
+	if _, outdated := all[1].Handover(); outdated {
+		t.Error("the node has the secret, but still withholds its data")
 	}
 }
 

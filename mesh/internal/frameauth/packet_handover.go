@@ -30,7 +30,7 @@ func (e *Endpoint) quickHandover() bool {
 }
 
 func (e *Endpoint) requestRepeats() int {
-	if e.quickHandover() {
+	if e.cfg.Packet == nil || e.quickHandover() {
 		return slowRepeats + quickRepeats
 	}
 	return slowRepeats
