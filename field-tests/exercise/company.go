@@ -37,7 +37,7 @@ type Company struct {
 	Nodes int
 	Nets  []Net
 	Seed  uint64
-	// People is how many are at each node in RunTurnover, two at least. RunCompany has one.
+	// People is how many share the nodes evenly in RunTurnover, two for each at least. RunCompany has one at each.
 	People int
 	// Brief ends RunTurnover after the first message, the positions and one revocation.
 	Brief bool

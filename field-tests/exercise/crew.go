@@ -73,9 +73,12 @@ func (c *crew) found() error {
 	if err := each(c.unit()[1:], func(m *member) error { return m.start(c.ctx) }); err != nil {
 		return err
 	}
-	for i := range (c.plan.People - 1) * c.plan.Nodes {
+	for i := range c.plan.People - c.plan.Nodes {
 		if _, err := c.invite(i % c.plan.Nodes); err != nil {
 			return err
+		}
+		if (i+1)%c.plan.Nodes == 0 {
+			pause(c.ctx, 5*time.Second) // the admin's requests have a rate limit
 		}
 	}
 	var forms struct{ Everybody string }

@@ -88,7 +88,7 @@ type turnover struct {
 	result TurnoverResult
 }
 
-// RunTurnover takes a company with p.People at each node through the Events, and stops all nodes.
+// RunTurnover takes a company of p.People through the Events, and stops all nodes.
 // With p.TAK, everybody sends positions around all but the first. The last node is the lost one.
 func RunTurnover(ctx context.Context, p Company, f CompanyField) (res TurnoverResult, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -296,6 +296,6 @@ func (t *turnover) renewal() error {
 // Company96 is Company24 with four people at each node.
 func Company96() Company {
 	p := Company24()
-	p.People, p.Speech = 4, false
+	p.People, p.Speech = 96, false
 	return p
 }

@@ -101,7 +101,7 @@ func TestNetSeeds(t *testing.T) {
 		if !result.Quiet() {
 			t.Error("a channel is not quiet again")
 		}
-		p.People = 2 + rand.New(rand.NewPCG(seed, 514)).IntN(2)
+		p.People = p.Nodes * (2 + rand.New(rand.NewPCG(seed, 514)).IntN(2))
 		p.TAK = seed%2 == 0
 		playTurnover(t, p)
 	})

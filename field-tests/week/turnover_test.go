@@ -23,7 +23,7 @@ func playTurnover(t *testing.T, p exercise.Company) (result exercise.TurnoverRes
 			t.Fatalf("%v; so far: %v", err, result)
 		}
 	})
-	fmt.Printf("%d people: %v\n", p.Nodes*p.People, result)
+	fmt.Printf("%d people: %v\n", p.People, result)
 	if err := result.Check(); err != nil {
 		t.Error(err)
 	}
@@ -52,11 +52,11 @@ func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
 	}
 }
 
-// TestReferenceCompany plays the company of 96 if PEOPLE=4. Other numbers put so many people at
-// each of its 24 nodes, without its limits; a larger company plays the brief turnover. WEEK_SEED applies.
+// TestReferenceCompany plays the company of 96 if PEOPLE=96. Other numbers put so many people on
+// its 24 nodes, without its limits; a larger company plays the brief turnover. WEEK_SEED applies.
 func TestReferenceCompany(t *testing.T) {
 	if os.Getenv("PEOPLE") == "" {
-		t.Skip("it takes long: set PEOPLE=4")
+		t.Skip("it takes long: set PEOPLE=96")
 	}
 	p := exercise.Company96()
 	reference := p.People
