@@ -31,8 +31,11 @@ func (g *Gossip) here(port uint16) place {
 	if ip := g.bind.Addr(); !ip.IsUnspecified() {
 		return place{at: netip.AddrPortFrom(ip.Unmap(), port)}
 	}
-	only4 := g.bind.Addr().Is4()
-	ips := here.Best(here.Addrs(), func(ip netip.Addr) bool { return !ip.IsLinkLocalUnicast() && (ip.Is4() || !only4) })
+	return placeAmong(here.Addrs(), g.bind.Addr().Is4(), port)
+}
+
+func placeAmong(all []here.Addr, only4 bool, port uint16) place {
+	ips := here.Best(all, func(ip netip.Addr) bool { return ip.Is4() || !only4 })
 	if len(ips) == 0 {
 		ips = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	}

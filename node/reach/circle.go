@@ -217,7 +217,7 @@ func placeOf(p netip.Prefix) overlay.Place {
 	return place | 1
 }
 
-// wires returns the subnets of this machine's interfaces, except link-local ones.
+// wires returns the subnets of this machine's interfaces, except the link-local one of IPv6, which all have.
 func wires() (out []netip.Prefix) {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
@@ -229,7 +229,7 @@ func wires() (out []netip.Prefix) {
 			continue
 		}
 		ip, ok := netip.AddrFromSlice(n.IP)
-		if bits, _ := n.Mask.Size(); ok && !ip.Unmap().IsLinkLocalUnicast() {
+		if bits, _ := n.Mask.Size(); ok && (ip.Unmap().Is4() || !ip.IsLinkLocalUnicast()) {
 			out = append(out, netip.PrefixFrom(ip.Unmap(), bits).Masked())
 		}
 	}
