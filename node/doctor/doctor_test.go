@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -236,6 +237,14 @@ func page(t *testing.T, until time.Time, ips ...net.IP) config.Config {
 	c := config.Default()
 	c.Page.Listen = []string{fmt.Sprintf("0.0.0.0:%d", l.Addr().(*net.TCPAddr).Port)}
 	return c
+}
+
+func TestACertificateForEachDialledAddressIsEnough(t *testing.T) {
+	named, other := netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
+	port := mustAddr(page(t, time.Now().Add(time.Hour), named.AsSlice()).Page.Listen[0]).Port()
+	if got := unnamed(t.Context(), &x509.Certificate{}, port, []netip.Addr{named, other}); !slices.Equal(got, []string{other.String()}) {
+		t.Errorf("unnamed = %q, want only %v", got, other)
+	}
 }
 
 func TestPage(t *testing.T) {

@@ -107,16 +107,25 @@ func checkCertificate(ctx context.Context, e Env, listenAddr netip.AddrPort) (ou
 	if listenAddr.Addr().IsUnspecified() {
 		want = slices.DeleteFunc(externalAddrs(), func(a netip.Addr) bool { return a.Is4() != listenAddr.Addr().Is4() })
 	}
-	var missing []string
-	for _, a := range want {
-		if cert.VerifyHostname(a.String()) != nil {
-			missing = append(missing, a.String())
-		}
-	}
-	if len(missing) > 0 {
+	if missing := unnamed(ctx, cert, listenAddr.Port(), want); len(missing) > 0 {
 		out = append(out, found("page-certificate-address", "address", listenAddr.String(), "missing", join(missing)))
 	}
 	return out
+}
+
+// unnamed returns the addresses for which the web app shows no fitting certificate. It asks at
+// each address that cert lacks, because a node may name only the address that was dialled.
+func unnamed(ctx context.Context, cert *x509.Certificate, port uint16, addrs []netip.Addr) (missing []string) {
+	for _, a := range addrs {
+		if cert.VerifyHostname(a.String()) == nil {
+			continue
+		}
+		there, err := handshake(ctx, netip.AddrPortFrom(a, port).String(), "")
+		if err != nil || there.VerifyHostname(a.String()) != nil {
+			missing = append(missing, a.String())
+		}
+	}
+	return missing
 }
 
 // handshake returns the certificate of the TLS server at addr. It does not verify the
