@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/card"
 	"outrider/field-tests/scenario"
 	"outrider/node/home"
 )
@@ -110,7 +111,7 @@ func TestUSBKeyUnlocksWhenPluggedIn(t *testing.T) {
 	u.Must(os.Mkdir(drive, 0o700))
 	u.Must(os.Chown(drive, 65534, 65534))
 	u.lock()
-	u.run(u.bravo, "", "storage", "lock", "--usb", drive)
+	u.wantIn(u.run(u.bravo, "", "storage", "lock", "--usb", drive), "no duress passphrase")
 	u.Must(os.Rename(drive, drive+"2"))
 	u.reboot()
 	u.wantStatus("the former passphrase", u.try(passphrase), "401")
@@ -125,6 +126,25 @@ func TestUSBKeyUnlocksWhenPluggedIn(t *testing.T) {
 	u.bravo.Kill()
 	if left, _ := filepath.Glob(drive + "/*/*"); left != nil {
 		t.Errorf("after destroy the drive holds %q, want no key", left)
+	}
+}
+
+func TestRootLocksThePackagedNodeWithoutNamingItsDirectory(t *testing.T) {
+	rig, c := scenario.NewRig(t), card.New(t, "256M")
+	hq, _ := rig.Node("hq", "127.0.0.1")
+	const script = `mount --bind "$1" /var/lib
+install -d -o 65534 -g 65534 -m 750 /var/lib/outrider
+"$0" init
+"$0" storage lock --passphrase-file -
+exec 3</var/lib/outrider/encrypted/state
+"$0" storage close || true
+"$0" --json storage status`
+	cmd := exec.CommandContext(rig.Step(), "unshare", "--mount", "sh", "-ec", script, hq.Bin, c.Dir)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
+	cmd.Stdin = strings.NewReader(passphrase + "\n")
+	out, err := cmd.CombinedOutput()
+	if want := `"method":"passphrase","locked":false,"partly_open":true`; err != nil || !strings.Contains(string(out), want) {
+		t.Errorf("got %v and %s, want %s", err, out, want)
 	}
 }
 
@@ -150,14 +170,14 @@ func TestBackupOfALockedNode(t *testing.T) {
 	u.Must(u.bravo.Stop())
 
 	spare := u.Blank("spare", u.hq.Bin, "127.0.0.3")
-	u.run(spare, passphrase, "restore", file, "--password-file", "-")
+	u.wantIn(u.run(spare, passphrase, "restore", file, "--password-file", "-"), "no storage lock")
 	for name, want := range map[string]bool{"outrider.toml": true, "silence": true, "db": true, "storage-key": false, "unlock": false} {
 		if _, err := os.Stat(filepath.Join(spare.Dir, name)); (err == nil) != want {
 			t.Errorf("%s in the restored directory: got %v, want it there: %v", name, err, want)
 		}
 	}
 
-	u.run(u.bravo, passphrase, "restore", file, "--password-file", "-", "--replace")
+	u.wantIn(u.run(u.bravo, passphrase, "restore", file, "--password-file", "-", "--replace"), "storage lock (passphrase)")
 	u.reboot()
 	u.shows(u.bravo, `"for_s":3`, "silent", "--json")
 	u.wantStatus("the passphrase", u.try(passphrase), "204")

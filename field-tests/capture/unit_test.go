@@ -136,6 +136,13 @@ func (u *unit) wantStatus(what, got, want string) {
 	}
 }
 
+func (u *unit) wantIn(output, want string) {
+	u.t.Helper()
+	if !strings.Contains(output, want) {
+		u.t.Errorf("got %q, want %q in it", output, want)
+	}
+}
+
 func (u *unit) send(text string) {
 	u.t.Helper()
 	u.Await("sending", func() (bool, error) {

@@ -51,7 +51,7 @@ func (d device) writeDrive(dir string, secret [32]byte) error {
 	if err := errors.Join(unix.Stat(d.Drive, &drive), unix.Stat(dir, &data)); err != nil {
 		return fmt.Errorf("no drive at %s: %w", d.Drive, err)
 	}
-	if drive.Dev == data.Dev {
+	if shareDisk("/sys", uint64(drive.Dev), uint64(data.Dev)) {
 		return fmt.Errorf("%s is on the same disk as the node, where a key protects nothing; mount a USB drive there", d.Drive)
 	}
 	if err := os.MkdirAll(filepath.Dir(d.keyFile()), 0o700); err != nil {

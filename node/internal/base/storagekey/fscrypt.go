@@ -70,7 +70,7 @@ func removeKey(dir string, id keyID) error {
 	case err != nil:
 		return err
 	}
-	return errors.New("the storage key is still in use: end the programs that have the node's files open, or switch the machine off")
+	return errors.New("the storage key is still in use: end the programs that have the node's files open and try again, or switch the machine off")
 }
 
 // keyStatus returns one of unix.FSCRYPT_KEY_STATUS_*, or 0 if the kernel cannot be asked.
@@ -123,6 +123,13 @@ func Locked(dir string) bool {
 	}
 	id, err := keyOf(layout.Data(dir))
 	return err == nil && keyStatus(layout.Root(dir), id) != unix.FSCRYPT_KEY_STATUS_PRESENT
+}
+
+// PartlyOpen reports whether a Close of dir has failed because files were open. Those stay readable,
+// even after their use has ended, until the next Close. Locked is true meanwhile, since no node can start.
+func PartlyOpen(dir string) bool {
+	id, err := keyOf(layout.Data(dir))
+	return err == nil && keyStatus(layout.Root(dir), id) == unix.FSCRYPT_KEY_STATUS_INCOMPLETELY_REMOVED
 }
 
 // Unlocked reports whether dir has a storage lock whose key the kernel has.

@@ -136,25 +136,31 @@ func unlock(dir string, key []byte) error {
 }
 
 // UnlockPassphrase unlocks dir, or returns ErrWrong or ErrDuress after the same amount of work.
+// It allows for the changes that keyboards make: see formsOf.
 func UnlockPassphrase(ctx context.Context, dir string, passphrase []byte) error {
 	s, err := readSlots(dir)
 	if err != nil {
 		return err
 	}
-	key, err := kdf.Unlock(ctx, passphrase, s.Passphrase, slotAAD)
-	if err == nil {
-		return unlock(dir, key)
+	forms := formsOf(passphrase)
+	for _, form := range forms {
+		switch key, err := kdf.Unlock(ctx, form, s.Passphrase, slotAAD); {
+		case err == nil:
+			return unlock(dir, key)
+		case !errors.Is(err, kdf.ErrPassword):
+			return err
+		}
 	}
-	if !errors.Is(err, kdf.ErrPassword) {
-		return err
+	result := ErrWrong
+	for _, form := range forms {
+		switch _, err := kdf.Unlock(ctx, form, s.Duress, duressAAD); {
+		case err == nil:
+			result = ErrDuress
+		case !errors.Is(err, kdf.ErrPassword) && result != ErrDuress:
+			return err
+		}
 	}
-	switch _, err := kdf.Unlock(ctx, passphrase, s.Duress, duressAAD); {
-	case err == nil:
-		return ErrDuress
-	case !errors.Is(err, kdf.ErrPassword):
-		return err
-	}
-	return ErrWrong
+	return result
 }
 
 // UnlockWords unlocks dir with a recovery phrase, an admin's answer or the content of a USB key.

@@ -9,6 +9,7 @@ import (
 
 	"outrider/node/board"
 	"outrider/node/home"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
@@ -86,7 +87,7 @@ func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) e
 	if err != nil {
 		return backupFailure(file, err)
 	}
-	out := backupResult{File: file, Info: res.Info, Dir: dir, Replaced: res.Aside, Damage: res.Damage}
+	out := backupResult{File: file, Info: res.Info, Dir: dir, Replaced: res.Aside, StorageLock: storagekey.Method(dir), Damage: res.Damage}
 	if a.JSON {
 		_ = a.Emit(out) // a write error is kept in a.WriteErr
 		return Incomplete(a, res.Damage)
@@ -97,6 +98,11 @@ func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) e
 	}
 	if res.Settings {
 		a.Printf("the settings of this machine were kept\n")
+	}
+	if out.StorageLock == storagekey.None {
+		a.Printf("it has no storage lock, even if the original had one; `outrider storage lock` sets one\n")
+	} else {
+		a.Printf("it has this directory's storage lock (%s)\n", out.StorageLock)
 	}
 	a.Printf("When users log in, the node asks its peers for newer messages. If the old machine reappears, it retires automatically.\n")
 	PrintDamage(a, res.Damage)

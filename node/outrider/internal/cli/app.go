@@ -33,7 +33,8 @@ type App struct {
 	DirFlag  string
 	WriteErr error // first error of writing to out
 
-	alsoLocked bool // see AlsoLocked
+	alsoLocked  bool        // see AlsoLocked
+	beganAsRoot atomic.Bool // root may since have switched to the data directory's owner
 
 	nodeAhead atomic.Value // the time.Duration by which the node's clock is ahead of the system's
 }
@@ -45,7 +46,8 @@ func (a *App) namedDir() (string, error) {
 			return filepath.Abs(d)
 		}
 	}
-	if os.Geteuid() == 0 {
+	if os.Geteuid() == 0 || a.beganAsRoot.Load() {
+		a.beganAsRoot.Store(true)
 		return systemDir, nil
 	}
 	base := a.Env("XDG_DATA_HOME")

@@ -1,7 +1,6 @@
 package storagecmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +70,7 @@ func (f lockFlags) holder(ctx context.Context, a *cli.App) (h storagekey.Holder,
 		return h, err
 	}
 	h.Duress, err = a.NewPassword(ctx, f.duressFile, "Duress passphrase")
-	if err == nil && bytes.EqualFold(bytes.TrimSpace(h.Passphrase), bytes.TrimSpace(h.Duress)) {
+	if err == nil && storagekey.Confusable(h.Passphrase, h.Duress) {
 		err = cli.UsageError("the duress passphrase must differ from the passphrase; nothing was changed")
 	}
 	return h, err
@@ -105,7 +104,7 @@ func (f lockFlags) run(ctx context.Context, a *cli.App) error {
 	if phrase == "" {
 		return err
 	}
-	showPhrase(a, status{Method: storagekey.Method(dir), Words: phrase}, first)
+	showPhrase(a, status{Method: storagekey.Method(dir), Words: phrase, Duress: new(len(holder.Duress) > 0)}, first)
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitFault, Code: "not_all", Message: "the lock is set, but: " + err.Error()}
 	}
@@ -178,6 +177,10 @@ func showPhrase(a *cli.App, s status, first bool) {
 	}
 	a.Printf("storage lock: %s; unlocked until the machine restarts\n\n", s.Method)
 	a.Printf("This recovery phrase also unlocks the node. Write it down, and keep it elsewhere:\n%s\n", s.Words)
+	if !first && !*s.Duress {
+		a.Printf("\nThe node now has no duress passphrase; an earlier one no longer erases it.\n")
+		a.Next("outrider storage lock --duress")
+	}
 	if first {
 		a.Printf("\nThe disk's free space may still hold earlier data, including the node's key.\nDiscard it now with: sudo fstrim --all\n")
 	}

@@ -31,10 +31,13 @@ until it gets that key. See "outrider help capture".`,
 
 // status is the JSON output of the commands for the local node.
 type status struct {
-	Method  string `json:"method"`
-	Locked  bool   `json:"locked"`
-	Request string `json:"request,omitempty"` // for an admin, while locked
-	Words   string `json:"words,omitempty"`   // a new recovery phrase
+	Method string `json:"method"`
+	Locked bool   `json:"locked"`
+	// PartlyOpen says that the node needs unlocking, but that some of its files are still readable.
+	PartlyOpen bool   `json:"partly_open,omitempty"`
+	Duress     *bool  `json:"duress,omitempty"`  // whether the lock that was just set has a duress passphrase
+	Request    string `json:"request,omitempty"` // for an admin, while locked
+	Words      string `json:"words,omitempty"`   // a new recovery phrase
 }
 
 // nodeDir returns the data directory, which must hold a node.
@@ -47,8 +50,9 @@ func nodeDir(a *cli.App) (string, error) {
 }
 
 func showStatus(a *cli.App, dir string) error {
-	s := status{Method: storagekey.Method(dir), Locked: storagekey.Locked(dir)}
-	if s.Locked {
+	s := status{Method: storagekey.Method(dir), PartlyOpen: storagekey.PartlyOpen(dir)}
+	if storagekey.Locked(dir) {
+		s.Locked = !s.PartlyOpen
 		s.Request = storagekey.Request(dir)
 	}
 	switch {
@@ -57,6 +61,9 @@ func showStatus(a *cli.App, dir string) error {
 	case s.Method == storagekey.None:
 		a.Printf("no storage lock: whoever takes the disk can run this node\n")
 		a.Next("outrider storage lock")
+	case s.PartlyOpen:
+		a.Printf("storage lock: %s; not locked yet, because files were in use when it was closed, and are still readable\n", s.Method)
+		a.Next("outrider storage close")
 	case !s.Locked:
 		a.Printf("storage lock: %s; unlocked until the machine restarts\n", s.Method)
 	default:
