@@ -90,13 +90,17 @@ func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []
 	}
 }
 
+func (e *Endpoint) holds(secret mark) bool {
+	return slices.ContainsFunc(e.keys, func(k *groupKey) bool { return k.mark == secret })
+}
+
 func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, theirs mark) (err error) {
 	if theirs == e.keys[0].mark {
 		e.overheardOffer(now, under)
 		e.caughtUp(s)
 	}
 	h := &e.handover
-	if slices.ContainsFunc(e.keys, func(k *groupKey) bool { return k.mark == theirs }) || !h.requests.Allow(now, 2*e.cfg.Window(), 1) || !s.asks.Allow(now, e.period(), 4) {
+	if e.holds(theirs) || !h.requests.Allow(now, 2*e.cfg.Window(), 1) || !s.asks.Allow(now, e.period(), 4) {
 		return nil
 	}
 	if h.key == nil {
@@ -109,9 +113,7 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 	} else { // a guess, with the hello before it, would only delay the hand-over
 		e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindNewer && !p.toKnown })
 	}
-	if h.wanted != theirs {
-		h.wanted, h.pause.again = theirs, 0
-	}
+	h.wanted = theirs
 	e.extendPause(now)
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
 	e.plan(plan{kind: kindRequest, key: under, due: now + e.requestDelay(now), body: body, repeats: e.requestRepeats()})

@@ -19,13 +19,18 @@ const (
 	maxRequestWindows = 3
 	maxUnread         = 64
 	unreadLife        = time.Minute
-	// pausePeriods is how seldom hand-overs of one secret cause a pause, in case one cannot succeed.
-	pausePeriods = 30
-	maxIPPause   = 12 // quiet windows
+	maxIPPause        = 12 // quiet windows
+	// After pauseBurst pauses, one is allowed in pausePeriods. A hand-over may be unable to succeed,
+	// and a member may offer secrets that it does not have.
+	pauseBurst, pausePeriods = 3, 30
 )
 
 // A pause is the time in which an IP channel is left to a hand-over.
-type pause struct{ until, latest, again time.Duration }
+type pause struct {
+	until, latest time.Duration
+	again         time.Duration // the earliest start of the next
+	budget        limit.Bucket
+}
 
 // extendPause follows a sign of a hand-over on an IP channel. The pause allows for one more request.
 func (e *Endpoint) extendPause(now time.Duration) {
@@ -33,9 +38,9 @@ func (e *Endpoint) extendPause(now time.Duration) {
 	if e.cfg.Packet != nil {
 		return
 	}
-	if now >= p.again {
+	if now >= p.again && p.budget.Allow(now, pausePeriods*e.period(), pauseBurst) {
 		p.latest = now + maxIPPause*e.cfg.Quiet()
-		p.again = now + pausePeriods*e.period()
+		p.again = p.latest + maxIPPause*e.cfg.Quiet()
 	}
 	p.until = min(now+(e.requestWindows()+2)*e.cfg.Quiet(), p.latest)
 }
@@ -76,10 +81,8 @@ func (e *Endpoint) offerToNeighbours(now time.Duration, former *groupKey) {
 	for _, s := range e.sessions {
 		s.lag = lag{open: true}
 	}
-	if e.keys[0].mark == e.handover.wanted { // it may have come by another medium
+	if e.holds(e.handover.wanted) { // it may have come by another medium
 		e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
-	} else {
-		e.handover.pause.again = 0
 	}
 	if e.anybodyLags(now) {
 		e.extendPause(now)

@@ -3,6 +3,7 @@ package frameauth
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -204,6 +205,26 @@ func TestAHandoverThatCannotSucceedPausesTheChannelBriefly(t *testing.T) {
 		if d == 0 || d > span/20 {
 			t.Errorf("node %d pauses for %v of %v, want some, and a twentieth at most", i, d, span)
 		}
+	}
+}
+
+func TestOffersOfInventedSecretsPauseTheChannelBriefly(t *testing.T) {
+	all, _ := acquainted(t, 2)
+	const begin, step, span = time.Minute, 50 * time.Millisecond, 10 * time.Minute
+	broadcastAll(t, begin, all...)
+	var paused time.Duration
+	for now := begin; now < begin+span; now += step {
+		var invented mark
+		copy(invented[:], fmt.Sprint(now.Milliseconds()/50))
+		for _, f := range fragments(invented[:], 100) {
+			all[1].Open(now, now, all[0].seal(all[0].keys[0], kindNewer, f))
+		}
+		if until, _ := all[1].Handover(); now < until {
+			paused += step
+		}
+	}
+	if paused == 0 || paused > span/20 {
+		t.Errorf("the node pauses for %v of %v, want some, and a twentieth at most", paused, span)
 	}
 }
 
