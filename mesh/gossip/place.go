@@ -36,6 +36,9 @@ func (g *Gossip) here(port uint16) place {
 
 func placeAmong(all []here.Addr, only4 bool, port uint16) place {
 	ips := here.Best(all, func(ip netip.Addr) bool { return ip.Is4() || !only4 })
+	// A link-local address reaches only one cable, so it follows IPv6 here.
+	routable := slices.DeleteFunc(slices.Clone(ips), netip.Addr.IsLinkLocalUnicast)
+	ips = append(routable, slices.DeleteFunc(ips, func(ip netip.Addr) bool { return !ip.IsLinkLocalUnicast() })...)
 	if len(ips) == 0 {
 		ips = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	}

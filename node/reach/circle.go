@@ -181,7 +181,7 @@ func (d *dialer) isUnreliable(id identity.NodeID) bool {
 // locate returns the subnets in ownSubnets that contain one of a neighbour's addresses, and the
 // presumed subnet of the neighbour's first address.
 func locate(ownSubnets []netip.Prefix, addrs []string) (shared []overlay.Place, presumed overlay.Place) {
-	for _, s := range addrs {
+	for _, s := range locatingAddrs(addrs) {
 		a, err := netip.ParseAddrPort(s)
 		if err != nil {
 			continue
@@ -197,6 +197,17 @@ func locate(ownSubnets []netip.Prefix, addrs []string) (shared []overlay.Place, 
 		}
 	}
 	return shared, presumed
+}
+
+// locatingAddrs returns those of a neighbour's addresses that show where it is. All cables have the
+// same link-local subnet, so such an address counts only if it is the first, at which the node is heard.
+func locatingAddrs(addrs []string) (out []string) {
+	for i, s := range addrs {
+		if a, _ := netip.ParseAddrPort(s); i == 0 || !a.Addr().IsLinkLocalUnicast() {
+			out = append(out, s)
+		}
+	}
+	return out
 }
 
 // assumedPrefixLen returns the prefix length assumed for a remote subnet.

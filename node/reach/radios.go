@@ -73,7 +73,7 @@ func (n *Near) inSubnet(subnet netip.Prefix) (nodes []radio.ShortID) {
 		return nil
 	}
 	for _, nb := range g.Members() {
-		if slices.ContainsFunc(nb.Addrs, func(a string) bool { return subnet.Contains(crowd.Of(a)) && n.pathTo(a).Open() }) {
+		if slices.ContainsFunc(locatingAddrs(nb.Addrs), func(a string) bool { return subnet.Contains(crowd.Of(a)) && n.pathTo(a).Open() }) {
 			nodes = append(nodes, radio.Short(nb.ID))
 		}
 	}
