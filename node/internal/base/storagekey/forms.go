@@ -22,14 +22,11 @@ func formsOf(given []byte) [][]byte {
 	if !utf8.Valid(forms[0]) {
 		return forms
 	}
-	composed := norm.NFC.String(strings.TrimSpace(string(forms[0])))
-	straight := straightQuotes.Replace(composed)
-	for _, text := range []string{composed, straight, strings.ReplaceAll(straight, "'", "\u2019")} {
-		for _, form := range []string{text, lowerFirst(text)} {
-			known := slices.ContainsFunc(forms, func(f []byte) bool { return string(f) == form })
-			if form != "" && !known {
-				forms = append(forms, []byte(form))
-			}
+	plain := straightQuotes.Replace(norm.NFC.String(strings.TrimSpace(string(forms[0]))))
+	for _, form := range []string{plain, lowerFirst(plain)} { // each costs two key derivations
+		known := slices.ContainsFunc(forms, func(f []byte) bool { return string(f) == form })
+		if form != "" && !known {
+			forms = append(forms, []byte(form))
 		}
 	}
 	return forms

@@ -12,7 +12,7 @@ import (
 
 func TestPassphrasesAsPhonesTypeThem(t *testing.T) {
 	dir := usedCard(t).Dir
-	set(t, dir, Holder{Passphrase: []byte("the owl's café"), Duress: []byte("under \u2019em all")})
+	set(t, dir, Holder{Passphrase: []byte("the owl's café"), Duress: []byte("under 'em all")})
 	for typed, want := range map[string]error{
 		"the owl's café":             nil,
 		"the owl\u2019s café":        nil,
@@ -26,6 +26,16 @@ func TestPassphrasesAsPhonesTypeThem(t *testing.T) {
 		if got := UnlockPassphrase(t.Context(), dir, []byte(typed)); got != want || Locked(dir) != (want != nil) {
 			t.Errorf("%q: got %#v and locked %v, want %#v", typed, got, Locked(dir), want)
 		}
+	}
+}
+
+func TestADuressPassphraseThatResemblesThePassphraseErases(t *testing.T) {
+	dir := usedCard(t).Dir
+	h := Holder{Passphrase: []byte("the owl's nest"), Duress: []byte("the owl\u2019s nest")} // release 4 allowed that
+	set(t, dir, h)
+	must(t, Close(dir))
+	if err := UnlockPassphrase(t.Context(), dir, h.Duress); err != ErrDuress || !Locked(dir) {
+		t.Errorf("got %#v and locked %v, want ErrDuress and locked", err, Locked(dir))
 	}
 }
 
@@ -43,7 +53,7 @@ func TestAnOpenFileKeepsTheStoragePartlyOpen(t *testing.T) {
 	}
 }
 
-// No form of a duress passphrase may be the passphrase, which is tried first.
+// No form of a new duress passphrase may be the passphrase.
 func FuzzFormsAreConfusable(f *testing.F) {
 	f.Add("The owl\u2019s cafe\u0301 ")
 	f.Add("\u0130stanbul \u201eat\u201c dawn")
@@ -52,8 +62,8 @@ func FuzzFormsAreConfusable(f *testing.F) {
 			t.Skip("that packs several passphrases")
 		}
 		forms := formsOf([]byte(typed))
-		if string(forms[0]) != typed || len(forms) > 7 {
-			t.Fatalf("formsOf = %q, want the typed one and six more at most", forms)
+		if string(forms[0]) != typed || len(forms) > 3 {
+			t.Fatalf("formsOf = %q, want the typed one and two more at most", forms)
 		}
 		if i := slices.IndexFunc(forms, func(form []byte) bool { return !Confusable(form, []byte(typed)) }); i >= 0 {
 			t.Errorf("%q is a form of %q, but not confusable with it", forms[i], typed)

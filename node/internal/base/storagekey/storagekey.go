@@ -142,17 +142,17 @@ func UnlockPassphrase(ctx context.Context, dir string, passphrase []byte) error 
 	if err != nil {
 		return err
 	}
-	forms := formsOf(passphrase)
-	for _, form := range forms {
-		switch key, err := kdf.Unlock(ctx, form, s.Passphrase, slotAAD); {
+	result := ErrWrong
+	for _, form := range formsOf(passphrase) {
+		key, err := kdf.Unlock(ctx, form, s.Passphrase, slotAAD)
+		switch {
+		case result == ErrDuress:
+			clear(key)
 		case err == nil:
 			return unlock(dir, key)
 		case !errors.Is(err, kdf.ErrPassword):
 			return err
 		}
-	}
-	result := ErrWrong
-	for _, form := range forms {
 		switch _, err := kdf.Unlock(ctx, form, s.Duress, duressAAD); {
 		case err == nil:
 			result = ErrDuress

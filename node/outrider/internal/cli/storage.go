@@ -18,7 +18,11 @@ func (a *App) Dir() (string, error) {
 		return "", err
 	}
 	if !a.alsoLocked && storagekey.Locked(dir) {
-		return "", &Failure{Exit: ExitRefused, Code: CodeStorageLocked, Message: storagekey.ErrLocked.Error(), Next: "outrider storage unlock"}
+		f := &Failure{Exit: ExitRefused, Code: CodeStorageLocked, Message: storagekey.ErrLocked.Error(), Next: "outrider storage unlock"}
+		if storagekey.PartlyOpen(dir) {
+			f.Message = "this node's storage is closed, but some of its files are still readable; `outrider storage close` completes that"
+		}
+		return "", f
 	}
 	return layout.Data(dir), nil
 }

@@ -179,7 +179,6 @@ func showPhrase(a *cli.App, s status, first bool) {
 	a.Printf("This recovery phrase also unlocks the node. Write it down, and keep it elsewhere:\n%s\n", s.Words)
 	if !first && !*s.Duress {
 		a.Printf("\nThe node now has no duress passphrase; an earlier one no longer erases it.\n")
-		a.Next("outrider storage lock --duress")
 	}
 	if first {
 		a.Printf("\nThe disk's free space may still hold earlier data, including the node's key.\nDiscard it now with: sudo fstrim --all\n")
