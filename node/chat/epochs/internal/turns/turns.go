@@ -39,7 +39,7 @@ const (
 	// stepBytes is the same for a key that goes to all in one message, over two radio hops.
 	stepBytes = 3600
 	// handoverBytes is the same for a new network secret, with the waits of its offers and requests.
-	handoverBytes = 18000
+	handoverBytes = 14400
 	// assumedRadioBps stands for a reader's packet radio that this node has not measured.
 	assumedRadioBps = 1000
 

@@ -43,8 +43,8 @@ func TestASubstituteWaitsUntilAFullKeyCanHaveArrived(t *testing.T) {
 
 func TestASecondKeeperWaitsForTheNetworkSecretAndTheFirstStep(t *testing.T) {
 	p := Path{Devices: 96, RateBps: 9600}
-	if first, second := p.KeeperWait(0), p.KeeperWait(1); first != 0 || second != 18*time.Second {
-		t.Errorf("the keepers wait %v and %v, want 0 and 18 s", first, second)
+	if first, second := p.KeeperWait(0), p.KeeperWait(1); first != 0 || second != 15*time.Second {
+		t.Errorf("the keepers wait %v and %v, want 0 and 15 s", first, second)
 	}
 }
 
