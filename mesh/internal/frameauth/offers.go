@@ -84,9 +84,12 @@ func (e *Endpoint) offerToNeighbours(now time.Duration, former *groupKey) {
 	if e.holds(e.handover.wanted) { // it may have come by another medium
 		e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
 	}
+	p := &e.handover.pause
+	p.again, p.budget = 0, limit.Bucket{} // no member can invent a secret that this node accepts
 	if e.anybodyLags(now) {
 		e.extendPause(now)
 	}
+	p.again = p.until // the next revocation may follow at once
 	due := now + e.jitter()/4
 	if now < e.handover.grantFresh {
 		due = now + e.repeatDelay(now, plan{kind: kindNewer})

@@ -228,6 +228,26 @@ func TestOffersOfInventedSecretsPauseTheChannelBriefly(t *testing.T) {
 	}
 }
 
+func TestEachOfSeveralSecretsInARowGetsAPause(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	now := time.Minute
+	broadcastAll(t, now, all...)
+	for i := range byte(2 * pauseBurst) {
+		trusts[0].keys = append([][]byte{bytes.Repeat([]byte{i + 1}, 32)}, trusts[0].keys...)
+		if err := all[0].Recheck(now); err != nil {
+			t.Fatal(err)
+		}
+		span := 3 * maxIPPause * shortWindow() / 2
+		exchange(t, now, span, all, noLoss)
+		for node, e := range all {
+			if until, _ := e.Handover(); until <= now {
+				t.Errorf("node %d makes no pause for secret %d", node, i)
+			}
+		}
+		now += span
+	}
+}
+
 func TestASecretFromElsewhereEndsTheRequest(t *testing.T) {
 	all, trusts := acquainted(t, 2)
 	now := time.Minute
