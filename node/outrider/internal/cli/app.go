@@ -20,6 +20,9 @@ import (
 // systemDir is where a node run by the system lives.
 const systemDir = "/var/lib/outrider"
 
+// beganAsRoot is read at the start, because root switches to the data directory's owner later.
+var beganAsRoot = os.Geteuid() == 0
+
 // App is one run of the command: its streams and global flags.
 type App struct {
 	In       io.Reader
@@ -33,8 +36,7 @@ type App struct {
 	DirFlag  string
 	WriteErr error // first error of writing to out
 
-	alsoLocked  bool        // see AlsoLocked
-	beganAsRoot atomic.Bool // root may since have switched to the data directory's owner
+	alsoLocked bool // see AlsoLocked
 
 	nodeAhead atomic.Value // the time.Duration by which the node's clock is ahead of the system's
 }
@@ -46,8 +48,7 @@ func (a *App) namedDir() (string, error) {
 			return filepath.Abs(d)
 		}
 	}
-	if os.Geteuid() == 0 || a.beganAsRoot.Load() {
-		a.beganAsRoot.Store(true)
+	if beganAsRoot {
 		return systemDir, nil
 	}
 	base := a.Env("XDG_DATA_HOME")
