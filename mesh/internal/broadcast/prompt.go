@@ -60,11 +60,14 @@ func (e *Engine) listReceipts(now Time) {
 	if e.meter.lossPercent() < 1 {
 		return
 	}
-	t := e.timing()
+	due := never
+	if t := e.timing(); len(keys) > 1 { // one receipt is not worth two more frames
+		due = now + t.frame + e.within(t.slot)
+		e.beacon = min(e.beacon, now+t.rtt+e.within(t.window))
+	}
 	for _, key := range keys {
 		if _, held := e.item(key); held {
-			e.notices.add(notice{kind: kindHave, class: Receipt, key: key, left: 2, due: now + t.frame + e.within(t.slot)})
+			e.notices.add(notice{kind: kindHave, class: Receipt, key: key, left: 2, due: due})
 		}
 	}
-	e.beacon = min(e.beacon, now+t.rtt+e.within(t.window))
 }
