@@ -25,7 +25,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		return
 	}
 	if e.premature(now, class) {
-		if class <= Mail || e.prompt(now, class) { // the difference must come up again, and in a crowd the next digests are minutes away
+		if class <= Mail { // the difference must come up again, and in a crowd the next digests are minutes away
 			e.beacon = min(e.beacon, now+e.interval(now)/8+e.within(e.interval(now)/4))
 		}
 		return
@@ -103,7 +103,7 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 		if !n.confirmed {
 			n.probes++
 		}
-		if st.opening && c.open(now, diff, flux, t) && (class <= Mail || e.prompt(now, class)) && st.repeats > 0 {
+		if st.opening && c.open(now, diff, flux, t) && class <= Mail && st.repeats > 0 {
 			st.ready = now + t.rtt
 			st.due = now + t.rtt + e.backoff(t)
 			st.repeats--
