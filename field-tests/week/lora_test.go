@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -163,8 +164,8 @@ func (d *loraDay) arrivals() (delays map[bool]exercise.Delays, faults []string) 
 			case !slices.Contains(text.readers, p):
 			case len(copies) != 1:
 				faults = append(faults, fmt.Sprintf("%s has text %d %d times", p.name, i, len(copies)))
-			case p == d.people[takUser] && len(d.tak.All(takclient.Text(text.words))) != 1:
-				faults = append(faults, fmt.Sprintf("TAK does not show text %d once", i))
+			case p == d.people[takUser] && d.shownInTAK(text.words) != 1:
+				faults = append(faults, fmt.Sprintf("TAK shows text %d %d times", i, d.shownInTAK(text.words)))
 			default:
 				delays[text.flash] = append(delays[text.flash], copies[0].Received.Sub(text.at))
 			}
@@ -177,6 +178,15 @@ func (d *loraDay) arrivals() (delays map[bool]exercise.Delays, faults []string) 
 		faults = append(faults, "the leader has no recent position from TAK")
 	}
 	return delays, faults
+}
+
+// lateNote matches what the bridge puts before a text that was under way for five minutes or more.
+var lateNote = regexp.MustCompile(`^\[written [^]]+ ago\] `)
+
+func (d *loraDay) shownInTAK(words string) int {
+	return len(d.tak.All(func(e takclient.Received) bool {
+		return e.Type == "b-t-f" && e.Find("remarks") != nil && lateNote.ReplaceAllString(e.Find("remarks").Text, "") == words
+	}))
 }
 
 func (d *loraDay) hasNewSecret(p *person) bool {
