@@ -120,8 +120,13 @@ func (q *squad) wantFlashAtOnce(when, by, all string) chat.Message {
 func TestOneMemberMakesTheFirstKeyAhead(t *testing.T) {
 	for _, away := range []int{0, 6} {
 		onCommandNet(t, 9, func(t *testing.T, q *squad, all string) {
-			for _, d := range q.who(all[:away]) {
+			// During the set-up, members learn of the last one up to 12 s apart, and late ranks' turns are
+			// 4 s apart. A new login makes all count their turns from the same second.
+			for _, d := range q.who(all) {
 				d.node.svc.Lock(d.user.id)
+			}
+			for _, d := range q.who(all[away:]) {
+				d.unlock()
 			}
 			made := q.passFor(5*time.Minute, time.Second, all)
 			if got := fullKeys(made, len(all)); got != 1 {
