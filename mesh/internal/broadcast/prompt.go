@@ -50,7 +50,8 @@ func (p *promptReceipts) pushed(key Key) {
 }
 
 // listReceipts names the prompt receipts when the last has been sent: in a frame of its own, and again
-// with an early digest. Without measured losses that is left to reconciliation.
+// with an early digest. A single receipt is named only in frames that are sent anyway. Without
+// measured losses all are left to reconciliation.
 func (e *Engine) listReceipts(now Time) {
 	keys := e.receipts.unlisted
 	if len(keys) == 0 || slices.ContainsFunc(e.out.jobs, func(j *job) bool { return slices.Contains(keys, j.Key) && !j.requested }) {
