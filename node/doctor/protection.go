@@ -24,7 +24,7 @@ func unconfined(gaps []string) []Finding {
 
 // checkFlash tells where overwriting a key does not erase it.
 func checkFlash(_ context.Context, e Env) []Finding {
-	if device, ok := deviceOf(e.Sys, e.Dir); ok && !isEncryptedDevice(device, 0) && isFlash(device, 0) && !storagekey.Unlocked(e.Dir) {
+	if device, ok := deviceOf(e.Sys, e.Dir); ok && !isEncryptedDevice(device, 0) && isFlash(device, 0) && storagekey.Method(e.Dir) == storagekey.None {
 		return []Finding{found("flash-unencrypted", "dir", e.Dir)}
 	}
 	return nil

@@ -6,6 +6,7 @@ package capture
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"outrider/mesh/identity"
@@ -27,25 +28,38 @@ type Standby struct {
 }
 
 // Run follows the network's admins and the node's addresses until ctx ends. It returns at once
-// on a node without a storage lock.
+// on a node that cannot get a storage lock while it runs.
 func (s Standby) Run(ctx context.Context) error {
-	if storagekey.Method(s.Home.Place()) == storagekey.None {
+	if !storagekey.Encrypted(s.Home.Place()) {
 		return nil
 	}
 	tick := time.NewTicker(refreshInterval)
 	defer tick.Stop()
 	for {
-		if err := storagekey.Escrow(s.Home.Place(), s.Home.ID(), s.fullAdmins()); err != nil {
-			s.Log.Warn("cannot store the admins' copy of the storage key; keep the recovery phrase", "err", err)
-		}
-		if err := SavePage(s.Home.Place(), s.Page); err != nil {
-			s.Log.Warn("cannot store the certificate of the locked start page", "err", err)
-		}
+		s.Refresh()
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// refreshing serialises Refresh, whose files have one temporary name each.
+var refreshing sync.Mutex
+
+// Refresh does at once what Run does every minute.
+func (s Standby) Refresh() {
+	refreshing.Lock()
+	defer refreshing.Unlock()
+	if storagekey.Method(s.Home.Place()) == storagekey.None {
+		return
+	}
+	if err := storagekey.Escrow(s.Home.Place(), s.Home.ID(), s.fullAdmins()); err != nil {
+		s.Log.Warn("cannot store the admins' copy of the storage key; keep the recovery phrase", "err", err)
+	}
+	if err := SavePage(s.Home.Place(), s.Page); err != nil {
+		s.Log.Warn("cannot store the certificate of the locked start page", "err", err)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/config"
+	"outrider/node/home"
 	"outrider/node/internal/base/storagekey"
 	"outrider/node/page"
 	"outrider/store/keep"
@@ -51,6 +53,11 @@ func SavePage(dir string, p *page.Page) error {
 		return err
 	}
 	return keep.Replace(storagekey.PageFile(dir), raw)
+}
+
+// SavePageOf is SavePage for a node that does not run.
+func SavePageOf(h *home.Home, c config.Config) error {
+	return SavePage(h.Place(), page.New(page.Deps{Folder: h.Place(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: time.Now}))
 }
 
 // servesFor reports whether old is recent, and valid wherever fresh is.

@@ -36,7 +36,8 @@ func hasLock(root string) bool {
 	return true
 }
 
-// HasLock reports whether dir is the root or the data of a node with a storage lock.
+// HasLock reports whether dir is the root or the data of a node with the layout of a storage lock.
+// A directory that is encrypted but opens by itself has that layout too.
 func HasLock(dir string) bool { return hasLock(Root(dir)) }
 
 // Data returns the directory that holds the node's data, given that directory or the root.

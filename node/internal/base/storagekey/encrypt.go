@@ -127,6 +127,10 @@ func Finish(dir string) error {
 	if !layout.HasLock(root) {
 		return discardAttempt(root)
 	}
+	return errors.Join(finishOpenKey(root), wipeOriginals(root))
+}
+
+func wipeOriginals(root string) error {
 	list, err := os.ReadFile(plaintextList(root))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -116,13 +116,17 @@ func Supported(dir string) error {
 	return err
 }
 
-// Locked reports whether dir has a storage lock whose key the kernel lacks.
+// Locked reports whether dir is encrypted with a key that the kernel lacks. If dir opens by itself,
+// Locked first gives the kernel that key, so no caller has to.
 func Locked(dir string) bool {
 	if !layout.HasLock(dir) {
 		return false
 	}
 	id, err := keyOf(layout.Data(dir))
-	return err == nil && keyStatus(layout.Root(dir), id) != unix.FSCRYPT_KEY_STATUS_PRESENT
+	if err != nil || keyStatus(layout.Root(dir), id) == unix.FSCRYPT_KEY_STATUS_PRESENT {
+		return false
+	}
+	return openByItself(dir) != nil
 }
 
 // PartlyOpen reports whether a Close of dir has failed because files were open. Those stay readable,
@@ -141,7 +145,7 @@ func Unlocked(dir string) bool {
 // Close takes the storage key from the kernel, as switching the machine off does. It does
 // nothing if dir is not encrypted.
 func Close(dir string) error {
-	if Method(dir) == None {
+	if !Encrypted(dir) {
 		return nil
 	}
 	id, err := keyOf(layout.Data(dir))

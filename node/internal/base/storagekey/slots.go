@@ -86,6 +86,10 @@ func changeSlots(dir string, change func(*slots)) error {
 // replaceSlots stores key for a new holder and a new recovery phrase, and keeps the admins'
 // slot. It returns the device that held the key before, which the caller erases.
 func replaceSlots(ctx context.Context, dir string, key []byte, h Holder) (phrase string, former device, err error) {
+	if h.isNobody() {
+		former, err = removeLock(dir, key)
+		return "", former, err
+	}
 	recovery := newSecret()
 	s := slots{Recovery: identity.Seal(recovery, key, slotAAD)}
 	s.Passphrase, err = kdf.Lock(ctx, orRandom(h.Passphrase), key, slotAAD, kdf.Default())
@@ -108,7 +112,10 @@ func replaceSlots(ctx context.Context, dir string, key []byte, h Holder) (phrase
 	err = withSlotsLocked(dir, func() error {
 		old, _ := readSlots(dir) // missing or damaged slots are replaced
 		former, s.Escrow = old.Device, old.Escrow
-		return s.write(dir)
+		if err := s.write(dir); err != nil {
+			return err
+		}
+		return retireOpenKey(dir)
 	})
 	afterStep()
 	return deeplink.SheetFrom(recovery), former, err

@@ -5,7 +5,8 @@
 //
 // Invariants:
 //
-//   - Outside the encrypted directory the key exists only in slots, each encrypted with one secret.
+//   - With a lock, the key exists outside the encrypted directory only in slots, each encrypted with
+//     one secret. A directory that opens by itself (see [Create]) has no lock.
 //   - After a power cut during Set, the directory opens either as before or with the new secrets.
 //   - Once unlocked, a directory stays so until [Close] or the machine's next start. A restart of
 //     the node, as in an update, therefore needs nobody.
@@ -17,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
@@ -48,7 +50,7 @@ var (
 
 // Method returns what holds the storage key of dir.
 func Method(dir string) string {
-	if !layout.HasLock(dir) || Supported(dir) != nil {
+	if !Encrypted(dir) || opensByItself(dir) {
 		return None
 	}
 	switch s, err := readSlots(dir); {
@@ -62,7 +64,8 @@ func Method(dir string) string {
 	return Passphrase
 }
 
-// A Holder says what is to hold the storage key. One of Passphrase, Drive and TPM is set.
+// A Holder says what is to hold the storage key. At most one of Passphrase, Drive and TPM is set.
+// With none, the directory opens by itself.
 type Holder struct {
 	Passphrase []byte
 	Duress     []byte // optional, with Passphrase
@@ -70,11 +73,13 @@ type Holder struct {
 	TPM        string // a device such as /dev/tpmrm0, or the Unix socket of a software TPM
 }
 
+func (h Holder) isNobody() bool { return len(h.Passphrase) == 0 && h.Drive == "" && h.TPM == "" }
+
 // Set gives dir a storage lock, or changes the holder of an unlocked one. It returns a new
-// recovery phrase, which replaces the former. If it returns both a phrase and an error, the
-// change was made but a former copy of some data or secret remains.
+// recovery phrase, which replaces the former, or "" for the zero Holder. If it returns both a phrase
+// and an error, the change was made but a former copy of some data or secret remains.
 //
-// For a new lock the caller must hold the data directory's process lock.
+// Unless dir is encrypted already, the caller must hold its process lock.
 func Set(ctx context.Context, dir string, h Holder) (phrase string, err error) {
 	if err := Supported(dir); err != nil {
 		return "", err
@@ -170,6 +175,18 @@ func UnlockWords(dir, words string) error {
 		return err
 	}
 	return unlockSecret(dir, secret)
+}
+
+// Check returns an error that wraps ErrWrong unless secret is the passphrase of dir, or words that
+// UnlockWords accepts.
+func Check(ctx context.Context, dir, secret string) error {
+	if words, err := deeplink.ReadSheet(secret); err == nil && unlockSecret(dir, words) == nil {
+		return nil
+	}
+	if strings.Contains(secret, "\x00") { // kdf.AnyOf would make several guesses of one
+		return ErrWrong
+	}
+	return UnlockPassphrase(ctx, dir, []byte(secret))
 }
 
 // UnlockDevice unlocks dir with its TPM, or with its USB key if that is mounted where it was

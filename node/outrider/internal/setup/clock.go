@@ -17,12 +17,13 @@ type ClockSetter interface {
 }
 
 type clockState struct {
-	Now    wire.Time `json:"now"`
-	CanSet bool      `json:"can_set_clock"`
+	Now     wire.Time `json:"now"`
+	CanSet  bool      `json:"can_set_clock"`
+	CanLock bool      `json:"can_lock"`
 }
 
 func (s *server) readClock(*httpd.Request) (any, error) {
-	return clockState{Now: wire.At(time.Now()), CanSet: s.helper.Available() && !s.synchronised()}, nil
+	return clockState{Now: wire.At(time.Now()), CanSet: s.helper.Available() && !s.synchronised(), CanLock: s.device.canLock()}, nil
 }
 
 // setClock sets the machine's clock from a phone. A board without a clock battery would otherwise

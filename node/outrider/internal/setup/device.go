@@ -10,6 +10,9 @@
 //	setup/work/    a node being built; discarded after an error or a power cut
 //	setup/ready/   the finished node, while its files move up
 //
+// The last three are encrypted where the file system can do that, each with a key of its own, so no
+// secret reaches the disk in plain.
+//
 // Renaming work to ready is the commit. After a power cut the device is therefore either
 // still fresh, with the same code and CA, or set up completely.
 package setup
@@ -30,6 +33,8 @@ import (
 	"outrider/node/board"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/base/layout"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/page"
 	"outrider/store/keep"
 )
@@ -62,7 +67,7 @@ func (d Device) fresh(f func() error) error {
 		return errResumed
 	}
 	if err := d.vacant(); errors.Is(err, ErrDone) {
-		return errors.Join(err, os.RemoveAll(d.path()))
+		return errors.Join(err, d.discard())
 	} else if err != nil {
 		return err
 	}
@@ -90,20 +95,38 @@ func (d Device) vacant() error {
 func (d Device) prepare() error {
 	machine, _ := os.ReadFile("/etc/machine-id") // not every system has one
 	if d.intact(machine) {
-		return os.RemoveAll(d.path("work"))
+		return storagekey.Discard(d.path("work"))
 	}
-	if err := errors.Join(os.RemoveAll(d.path()), os.Mkdir(d.path(), 0o700), keep.SyncDir(d.Dir)); err != nil {
+	if err := errors.Join(d.discard(), os.Mkdir(d.path(), 0o700), keep.SyncDir(d.Dir)); err != nil {
+		return err
+	}
+	if _, err := storagekey.Create(context.Background(), d.path("blank"), storagekey.Holder{}); err != nil && !errors.Is(err, storagekey.ErrUnsupported) {
 		return err
 	}
 	h, err := node.Init(d.path("blank"))
 	if err != nil {
 		return err
 	}
-	_, err = board.Restored(d.path("blank"), time.Now()) // records the hardware
+	_, err = board.Restored(layout.Data(d.path("blank")), time.Now()) // records the hardware
 	if err = errors.Join(err, h.Close(), keep.Replace(d.path("machine"), machine)); err != nil {
 		return err
 	}
 	return keep.Replace(d.path("code"), []byte(newCode()))
+}
+
+// discard removes the subdirectory setup, and destroys the storage keys in it.
+func (d Device) discard() error {
+	return errors.Join(storagekey.Discard(d.path("blank")), storagekey.Discard(d.path("work")), os.RemoveAll(d.path()))
+}
+
+// canLock reports whether the node will be encrypted, and so can be given a storage passphrase. It is not if
+// somebody has put maps or credentials into the data directory, where an encrypted node would not find them.
+func (d Device) canLock() bool {
+	entries, _ := os.ReadDir(d.Dir) // setup fails in an unreadable directory anyway
+	prepared := slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return !layout.Outside(e.Name()) && !slices.Contains([]string{"setup", "wifi", "wifi.new", "lost+found"}, e.Name())
+	})
+	return !prepared && storagekey.Encrypted(d.path("blank"))
 }
 
 func (d Device) intact(machine []byte) bool {
@@ -113,7 +136,7 @@ func (d Device) intact(machine []byte) bool {
 	if err != nil {
 		return false
 	}
-	copied, err := board.Restored(d.path("blank"), time.Now())
+	copied, err := board.Restored(layout.Data(d.path("blank")), time.Now())
 	return errors.Join(err, errMachine, errCode, h.Close()) == nil && copied.IsZero() && bytes.Equal(was, machine)
 }
 
@@ -168,7 +191,11 @@ func settings(atak bool, dirs ...string) (file []byte, c config.Config, err erro
 	return file, c, err
 }
 
-const stateFile = "state" // makes a directory a node's
+const (
+	stateFile = "state" // makes a directory a node's
+	// placeFile describes the process lock, which stays behind. With it, the node would take itself for a copy.
+	placeFile = "place"
+)
 
 // commit makes the node in setup/work the device's.
 func (d Device) commit(rename func(from, to string) error) error {
@@ -193,14 +220,16 @@ func (d Device) install(rename func(from, to string) error) error {
 		return err
 	}
 	for _, e := range entries {
-		// The file "place" describes the lock that stays behind. With it, the node would take itself for a copy.
-		if name := e.Name(); name != stateFile && name != "lock" && name != "place" {
+		if name := e.Name(); name != stateFile && name != "lock" && name != placeFile {
 			if err := rename(d.path("ready", name), filepath.Join(d.Dir, name)); err != nil {
 				return err
 			}
 		}
 	}
-	if err := errors.Join(os.RemoveAll(d.path("blank")), os.RemoveAll(d.path("code")), keep.SyncDir(d.Dir)); err != nil {
+	if layout.HasLock(d.Dir) {
+		_ = keep.Wipe(filepath.Join(d.Dir, "wifi")) // the node has its own copy, and NetworkManager another
+	}
+	if err := errors.Join(storagekey.Discard(d.path("blank")), os.RemoveAll(d.path("code")), keep.SyncDir(d.Dir)); err != nil {
 		return err
 	}
 	if err := rename(d.path("ready", stateFile), filepath.Join(d.Dir, stateFile)); err != nil {

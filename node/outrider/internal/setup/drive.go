@@ -45,7 +45,8 @@ func (d Device) FromDrive(ctx context.Context, mount string) (r Result, err erro
 	}
 	defer folder.Close()
 	err = d.fresh(func() (err error) { r, err = d.fromFolder(ctx, folder); return err })
-	r.Words = "" // the admin page shows them
+	r.Words = ""        // the admin page shows them
+	r.StorageWords = "" // the service's journal must not hold them
 	return r, err
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -19,7 +20,10 @@ import (
 	"outrider/node/clocks"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/admin/capture"
+	"outrider/node/internal/base/layout"
 	"outrider/node/internal/base/space"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/internal/identity/invitation"
 	"outrider/node/page"
 	"outrider/offline/backup"
@@ -45,6 +49,8 @@ type plan struct {
 	Backup         string `json:"-" toml:"backup"` // a file beside the plan
 	BackupPassword string `json:"backup_password" toml:"backup_password"`
 
+	StoragePassphrase string `json:"storage_passphrase" toml:"storage_passphrase"` // empty for a node that starts by itself
+
 	Now time.Time `json:"now" toml:"-"` // the phone's time, in a request to set the clock
 }
 
@@ -55,6 +61,8 @@ type Result struct {
 	User    string        `json:"user_id,omitempty"`
 	Words   string        `json:"words,omitempty"`  // the recovery phrase of a new network
 	Damage  *board.Damage `json:"damage,omitempty"` // of a restored backup
+
+	StorageWords string `json:"storage_words,omitempty"` // the recovery phrase of the storage lock
 }
 
 const maxPassword = 1024 // bytes; the login takes no more
@@ -63,7 +71,7 @@ var errLongPassword = fmt.Errorf("setup: a password has at most %d bytes", maxPa
 
 // apply builds the node and commits it. The caller is inside fresh.
 func (d Device) apply(ctx context.Context, p plan, archive io.Reader) (Result, error) {
-	defer os.RemoveAll(d.path("work"))
+	defer storagekey.Discard(d.path("work"))
 	r, err := d.build(ctx, p, archive)
 	if err != nil {
 		return Result{}, api.FolderError(err)
@@ -72,9 +80,12 @@ func (d Device) apply(ctx context.Context, p plan, archive io.Reader) (Result, e
 }
 
 func (d Device) build(ctx context.Context, p plan, archive io.Reader) (r Result, err error) {
+	if max(len(p.Password), len(p.AdminPassword), len(p.LinkPassword), len(p.BackupPassword), len(p.StoragePassphrase)) > maxPassword {
+		return r, errLongPassword
+	}
+	storageWords, err := d.createWork(ctx, p.StoragePassphrase)
 	switch {
-	case max(len(p.Password), len(p.AdminPassword), len(p.LinkPassword), len(p.BackupPassword)) > maxPassword:
-		err = errLongPassword
+	case err != nil:
 	case p.Action == "create":
 		r, err = d.fromBlank(ctx, p.create)
 	case p.Action == "join":
@@ -87,27 +98,60 @@ func (d Device) build(ctx context.Context, p plan, archive io.Reader) (r Result,
 	if err != nil {
 		return r, err
 	}
+	r.StorageWords = storageWords
 	r.Node, r.Network = home.NameOf(d.path("work"))
 	if r.Network == "" {
 		return r, errors.New("setup: the node in this backup belongs to no network")
 	}
-	file, _, err := settings(p.ATAK, d.Dir, d.path("work"))
+	file, c, err := settings(p.ATAK, d.Dir, d.path("work"))
 	if err != nil {
 		return r, err
 	}
 	name := d.path("work", config.FileName)
-	return r, errors.Join(keep.Replace(name, file), os.Chmod(name, 0o640))
+	return r, errors.Join(keep.Replace(name, file), os.Chmod(name, 0o640), d.finishEncrypted(c))
+}
+
+// createWork makes setup/work, encrypted if the file system can do that. With a passphrase it
+// returns the lock's recovery phrase.
+func (d Device) createWork(ctx context.Context, passphrase string) (words string, err error) {
+	holder, err := storagekey.Typed(passphrase, "")
+	if err != nil {
+		return "", refusal(http.StatusBadRequest, "storage_passphrase", err.Error())
+	}
+	switch {
+	case d.canLock():
+		return storagekey.Create(ctx, d.path("work"), holder)
+	case passphrase != "":
+		return "", errors.New("setup: this node cannot be encrypted now; set it up without a storage passphrase, and see `outrider help capture`")
+	}
+	return "", os.Mkdir(d.path("work"), 0o700)
+}
+
+// finishEncrypted adds what an encrypted node needs before it moves up as a whole.
+func (d Device) finishEncrypted(c config.Config) error {
+	work := d.path("work")
+	if !layout.HasLock(work) {
+		return nil
+	}
+	if storagekey.Method(work) != storagekey.None {
+		h, err := node.OpenHome(work)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(capture.SavePageOf(h, c), h.Close()); err != nil {
+			return err
+		}
+	}
+	data := layout.Data(work)
+	return errors.Join(home.SaveWiFi(data, home.LoadWiFi(d.Dir)), os.RemoveAll(filepath.Join(data, placeFile)), keep.SyncDir(data))
 }
 
 // fromBlank runs f on a copy of the blank node, so that phones keep trusting the same CA.
 func (d Device) fromBlank(ctx context.Context, f func(context.Context, *home.Home) (Result, error)) (Result, error) {
-	if err := os.Mkdir(d.path("work"), 0o700); err != nil {
-		return Result{}, err
-	}
 	for _, name := range []string{stateFile, page.FileName} {
-		raw, err := os.ReadFile(d.path("blank", name))
+		raw, err := os.ReadFile(layout.Path(d.path("blank"), name))
 		if err == nil {
-			err = keep.Write(d.path("work", name), raw)
+			err = keep.Write(layout.Path(d.path("work"), name), raw)
 		}
 		if err != nil {
 			return Result{}, err

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +19,6 @@ import (
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
-	"outrider/node/page"
 )
 
 type lockFlags struct {
@@ -94,17 +92,15 @@ func (f lockFlags) run(ctx context.Context, a *cli.App) error {
 	if err := datadir.AsOwnerWithDevice(dir, holder.TPM); err != nil {
 		return err
 	}
-	var phrase string
-	first := !layout.HasLock(dir)
-	if first {
-		phrase, err = lockStopped(ctx, a, dir, holder)
-	} else {
-		phrase, err = storagekey.Set(ctx, dir, holder)
-	}
+	before := lockBefore{encrypted: layout.HasLock(dir), locked: storagekey.Method(dir) != storagekey.None}
+	phrase, err := setLock(ctx, dir, holder)
 	if phrase == "" {
 		return err
 	}
-	showPhrase(a, status{Method: storagekey.Method(dir), Words: phrase, Duress: new(len(holder.Duress) > 0)}, first)
+	if !before.locked && !home.Locked(dir) { // a running node does this within a minute
+		err = errors.Join(err, savePage(a, dir))
+	}
+	showPhrase(a, status{Method: storagekey.Method(dir), Encrypted: true, Words: phrase, Duress: new(len(holder.Duress) > 0)}, before)
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitFault, Code: "not_all", Message: "the lock is set, but: " + err.Error()}
 	}
@@ -152,35 +148,44 @@ func (f lockFlags) checkOtherFiles(a *cli.App, dir string) error {
 		"the data directory holds files that are not the node's, such as %q, and erasing a locked node destroys them too; move them out, or give --with-other-files", others[0])}
 }
 
-// lockStopped encrypts a node, and stores the certificates of its locked start page.
-func lockStopped(ctx context.Context, a *cli.App, dir string, holder storagekey.Holder) (phrase string, err error) {
-	c, _, err := datadir.LoadSettings(a, "")
-	if err != nil {
-		return "", err
+// setLock holds the process lock if the node's files have to move.
+func setLock(ctx context.Context, dir string, holder storagekey.Holder) (phrase string, err error) {
+	if layout.HasLock(dir) {
+		return storagekey.Set(ctx, dir, holder)
 	}
 	err = provision.WithHome(dir, func(*home.Home) (err error) {
 		phrase, err = storagekey.Set(ctx, dir, holder)
 		return err
 	})
-	if phrase == "" {
-		return "", err
-	}
-	return phrase, errors.Join(err, provision.WithHome(dir, func(h *home.Home) error { // its files have moved
-		return capture.SavePage(dir, page.New(page.Deps{Folder: h.Place(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: time.Now}))
-	}))
+	return phrase, err
 }
 
-func showPhrase(a *cli.App, s status, first bool) {
+// savePage stores the certificates of a stopped node's locked start page.
+func savePage(a *cli.App, dir string) error {
+	c, _, err := datadir.LoadSettings(a, "")
+	if err != nil {
+		return err
+	}
+	return provision.WithHome(dir, func(h *home.Home) error { return capture.SavePageOf(h, c) })
+}
+
+// lockBefore describes a data directory as the command found it.
+type lockBefore struct{ encrypted, locked bool }
+
+func showPhrase(a *cli.App, s status, before lockBefore) {
 	if a.JSON {
 		_ = a.Emit(s) // a lost line is kept in a.WriteErr
 		return
 	}
 	a.Printf("storage lock: %s; unlocked until the machine restarts\n\n", s.Method)
 	a.Printf("This recovery phrase also unlocks the node. Write it down, and keep it elsewhere:\n%s\n", s.Words)
-	if !first && !*s.Duress {
+	if before.locked && !*s.Duress {
 		a.Printf("\nThe node now has no duress passphrase; an earlier one no longer erases it.\n")
 	}
-	if first {
+	if before.encrypted && !before.locked {
+		a.Printf("\nThe key has been on the disk before. Flash chips, or an earlier copy of the disk, may still hold it.\n")
+	}
+	if !before.encrypted {
 		a.Printf("\nThe disk's free space may still hold earlier data, including the node's key.\nDiscard it now with: sudo fstrim --all\n")
 	}
 }

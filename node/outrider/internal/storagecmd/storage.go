@@ -38,6 +38,8 @@ type status struct {
 	Duress     *bool  `json:"duress,omitempty"`  // whether the lock that was just set has a duress passphrase
 	Request    string `json:"request,omitempty"` // for an admin, while locked
 	Words      string `json:"words,omitempty"`   // a new recovery phrase
+	// Encrypted is also set without a lock, if the key lies beside the data.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // nodeDir returns the data directory, which must hold a node.
@@ -50,7 +52,7 @@ func nodeDir(a *cli.App) (string, error) {
 }
 
 func showStatus(a *cli.App, dir string) error {
-	s := status{Method: storagekey.Method(dir), PartlyOpen: storagekey.PartlyOpen(dir)}
+	s := status{Method: storagekey.Method(dir), Encrypted: storagekey.Encrypted(dir), PartlyOpen: storagekey.PartlyOpen(dir)}
 	if storagekey.Locked(dir) {
 		s.Locked = !s.PartlyOpen
 		s.Request = storagekey.Request(dir)
@@ -60,6 +62,9 @@ func showStatus(a *cli.App, dir string) error {
 		return a.Emit(s)
 	case s.Method == storagekey.None:
 		a.Printf("no storage lock: whoever takes the disk can run this node\n")
+		if s.Encrypted {
+			a.Printf("the data is encrypted with a key that lies beside it, and erasing destroys that key\n")
+		}
 		a.Next("outrider storage lock")
 	case s.PartlyOpen:
 		a.Printf("storage lock: %s; not locked yet, because files were in use when it was closed, and are still readable\n", s.Method)
