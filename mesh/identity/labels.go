@@ -63,6 +63,8 @@ const (
 	LabelControlKey    Label = "control-key"      // from a network secret
 	LabelReconcileSalt Label = "reconcile-salt"   // from a network secret
 	LabelPageCA        Label = "page-ca"          // from a network secret
+	LabelWiFiKey       Label = "wifi-key"         // from a network secret
+	LabelWiFiMesh      Label = "wifi-mesh"        // from that key
 	LabelPageSeal      Label = "page-seal"        // from a node key's seed
 	LabelAdminWarden   Label = "admin-warden"     // from a node key's seed
 	LabelAdminRecord   Label = "admin-record"     // from a node key's seed

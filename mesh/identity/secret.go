@@ -43,6 +43,9 @@ func (s NetworkSecret) ReconcileSalt() [16]byte {
 // from. It vouches for pages to browsers and for nothing in the mesh.
 func (s NetworkSecret) PageCASeed() [32]byte { return s.derive(LabelPageCA) }
 
+// WiFiKey encrypts what nodes announce in the beacons of their hotspots.
+func (s NetworkSecret) WiFiKey() [32]byte { return s.derive(LabelWiFiKey) }
+
 // LinkKey seals a config link that has no password: whoever is of the network
 // opens it, nobody else.
 func (s NetworkSecret) LinkKey(salt [16]byte) [32]byte {
