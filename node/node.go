@@ -29,6 +29,7 @@ import (
 	"outrider/node/figures"
 	"outrider/node/fleet"
 	"outrider/node/home"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/identity/trust"
 	"outrider/node/internal/listeners"
 	"outrider/node/internal/monitor"
@@ -79,6 +80,7 @@ type Node struct {
 	adminInterval time.Duration // how often the admin service looks for work
 
 	// Run makes these.
+	wifi      *hostwifi.Client
 	silence   *silence.Service
 	listeners *listeners.Set
 	process   *monitor.Process
@@ -115,6 +117,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	}
 	disk.TellRepairs(n.home.Shelf(), n.log)
 	keepSettings(n.home)
+	n.wifi = n.newWiFi()
 	n.silence = n.openSilence()
 	n.near.SetSilence(n.silence.On)
 	open, err := listeners.Open(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
@@ -138,6 +141,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.silence.Run(ctx) })
+	g.Go(func() error { return n.wifi.Run(ctx, n.silence.List) })
 	g.Go(func() error { return measure(ctx) })
 	g.Go(func() error { return announce(ctx) })
 	g.Go(func() error { return open.Run(ctx) })

@@ -12,7 +12,7 @@ import (
 func (n *member) newPanel() *panel.Panel {
 	helper := hosthelper.Socket(n.box.HostHelper)
 	return &panel.Panel{
-		Home: n.home, Helper: helper, Silence: n.silence, Addrs: here.Addrs, Log: n.log,
+		Home: n.home, Helper: helper, WiFi: n.wifi, Silence: n.silence, Addrs: here.Addrs, Log: n.log, LockChanged: n.standby().Refresh,
 		Allowed: func(user identity.UserID) bool { return n.rules.State().MayOperate(user) },
 		CheckPassword: func(ctx context.Context, user identity.UserID, password []byte) error {
 			_, err := n.chat.OpenKeys(ctx, user, password)

@@ -47,7 +47,7 @@ func TestThisNodeNeedsThePolicyAndASession(t *testing.T) {
 	refusedAll(userToken, "out_of_scope")
 	refusedAll(adminToken, "operator_only")
 	adminToken.wants(t, "not_allowed", "POST /v1/configs", wire.NewConfig{Group: "ops", Add: []string{aliceName}, Push: true, AdminPassword: "session"})
-	for _, path := range []string{"clock", "hotspot", "backup"} {
+	for _, path := range []string{"clock", "hotspot", "backup", "wifi", "storage"} {
 		c.wants(t, "bad_password", "POST /v1/this-node/"+path, map[string]string{"password": "not the password"})
 	}
 

@@ -7,14 +7,21 @@ import (
 	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/admin/hosthelper"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/messaging/textbridge"
 	"outrider/node/internal/transport/packetradio"
 	"outrider/node/internal/transport/silence"
 )
 
+func (n *Node) newWiFi() *hostwifi.Client {
+	return hostwifi.NewClient(hosthelper.Socket(n.box.HostHelper), func() []identity.NetworkSecret { return n.home.Network().All() }, n.log)
+}
+
 func (n *Node) openSilence() *silence.Service {
 	d := silence.For(n.home, n.log)
 	d.Interfaces = n.interfaceNames
+	d.Host = n.wifi.Tell
 	if n.around.Interfaces == nil {
 		d.Block = egress.Block
 	}

@@ -20,6 +20,7 @@ recommends:
 suggests:
   - nftables
   - network-manager
+  - iw
   - ffmpeg
   - ntfs-3g
   - mtools
@@ -75,6 +76,12 @@ contents:
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider-host@.service
     dst: /usr/lib/systemd/system/outrider-host@.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-wifi.service
+    dst: /usr/lib/systemd/system/outrider-wifi.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/networkmanager.conf
+    dst: /usr/lib/NetworkManager/conf.d/outrider.conf
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider.desktop
     dst: /usr/share/applications/outrider.desktop

@@ -32,6 +32,9 @@ type Destruction struct {
 	Left     []string      // errors for files that may still hold keys
 	Remained string        // why encrypted files could not be removed, or ""
 	Others   []string      // entries in the directory that are not the node's, and were left alone
+
+	Encrypted bool // the data directory was encrypted with a key that is now destroyed
+	Discarded bool // the disk has discarded its free space, which holds earlier versions of files
 }
 
 // An Order holds the arguments of Destroy.
@@ -40,6 +43,10 @@ type Order struct {
 	Files []string          // further key files, which may be outside Dir
 	Node  int               // PID of the process that answers on the node's socket, or 0
 	Told  func(Destruction) // called when the keys are erased, before the encrypted data is removed
+
+	// Disguise leaves what looks like a locked node that no passphrase opens, also after a restart.
+	// The settings file stays for that. It has no effect on a node without a storage lock.
+	Disguise bool
 }
 
 // Destroy erases a node permanently. It kills the processes that have the data directory open,
@@ -71,8 +78,13 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	}
 	var left []string
 	backups := board.Backups(layout.Data(dir))
-	d.Left = append(d.Left, destroyStorageKey(root, dir)...)
+	d.Encrypted = storagekey.Encrypted(dir)
+	disguise := o.Disguise && storagekey.Method(dir) != storagekey.None
+	d.Left = append(d.Left, destroyStorageKey(root, dir, disguise)...)
 	own, others := classifyEntries(root, dir, o.Files)
+	if disguise {
+		own = slices.DeleteFunc(own, func(name string) bool { return layout.Outside(name) || strings.TrimSuffix(name, keep.Ext) == "state" })
+	}
 	readable := own
 	if storagekey.Locked(dir) { // its files can be removed, but not opened
 		readable = slices.DeleteFunc(slices.Clone(own), func(name string) bool { return name == layout.Encrypted })
@@ -91,18 +103,34 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	o.Told(d)
 	err = nil
 	for _, name := range own {
-		err = errors.Join(err, root.RemoveAll(name))
+		if disguise && name == layout.Encrypted {
+			err = errors.Join(err, removeContents(root, name))
+		} else {
+			err = errors.Join(err, root.RemoveAll(name))
+		}
 	}
 	if err != nil {
 		d.Remained = err.Error()
 	}
+	d.Discarded = discardFreeSpace(dir)
 	return d, nil
+}
+
+func removeContents(root *os.Root, dir string) error {
+	entries, err := fs.ReadDir(root.FS(), dir)
+	for _, e := range entries {
+		err = errors.Join(err, root.RemoveAll(filepath.Join(dir, e.Name())))
+	}
+	return err
 }
 
 // destroyStorageKey wipes the storage key's slots, and the secret in its TPM or on its USB key.
 // From then on a power cut leaves nothing readable. It returns the errors.
-func destroyStorageKey(root *os.Root, dir string) (failures []string) {
+func destroyStorageKey(root *os.Root, dir string, disguise bool) (failures []string) {
 	eraseDevice := storagekey.DeviceEraser(dir)
+	if disguise {
+		defer storagekey.Decoy(dir)() // if it cannot be written, the keys are gone all the same
+	}
 	files, failures := keyFiles(root, []string{layout.Unlock})
 	failures = append(failures, wipeAll(root, files)...)
 	if err := eraseDevice(); err != nil {

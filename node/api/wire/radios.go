@@ -125,6 +125,8 @@ type Silence struct {
 	ForS   int64    `json:"for_s"`
 	Links  []string `json:"links,omitempty"`  // radios and network interfaces; none means all
 	Except []string `json:"except,omitempty"` // only with all
+	// WiFiOff also switches all of the machine's Wi-Fi off, which stops a hotspot's beacons.
+	WiFiOff bool `json:"wifi_off,omitempty"`
 }
 
 // Covers reports whether a link is among the silent ones.

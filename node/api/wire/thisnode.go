@@ -14,6 +14,62 @@ type ThisNode struct {
 	Regions []string    `json:"regions"` // for NewNodeRadio
 	GPS     NodeGPS     `json:"gps"`
 	Hotspot NodeHotspot `json:"hotspot"`
+	Storage NodeStorage `json:"storage,omitzero"`
+	WiFi    *NodeWiFi   `json:"wifi,omitempty"` // absent without the package's Wi-Fi service
+}
+
+// NodeWiFi describes the machine's Wi-Fi beyond the hotspot, and its Ethernet ports.
+type NodeWiFi struct {
+	Links    string     `json:"links"`            // to other nodes: off, waiting, silent, joined, searching or linked
+	Parent   string     `json:"parent,omitempty"` // the hotspot that this node has joined
+	Signal   int        `json:"signal_dbm,omitempty"`
+	Children int        `json:"children"`       // nodes on this node's hotspot
+	Mesh     string     `json:"mesh,omitempty"` // the interface of an 802.11s mesh
+	Network  string     `json:"network,omitempty"`
+	Joined   string     `json:"joined,omitempty"` // this node's address in Network, while it is connected
+	Ports    []NodePort `json:"ports"`
+	Problems []string   `json:"problems,omitempty"`
+	UndoInS  int        `json:"undo_in_s,omitempty"` // the last change is undone then, unless it is kept
+}
+
+// A NodePort is an Ethernet port.
+type NodePort struct {
+	Name      string   `json:"name"`
+	Fixed     string   `json:"fixed,omitempty"` // an address with its prefix length
+	Addresses []string `json:"addresses"`       // that it has now
+}
+
+// NodeWiFiChange is the body of POST /v1/this-node/wifi. Absent fields change nothing.
+type NodeWiFiChange struct {
+	Links      *bool   `json:"links,omitempty"`
+	Network    *string `json:"network,omitempty"`    // a Wi-Fi network to join; empty for none
+	Passphrase string  `json:"passphrase,omitempty"` // of Network; empty for an open one
+	Port       string  `json:"port,omitempty"`
+	Address    string  `json:"address,omitempty"`  // of Port, such as 192.168.1.20/24; empty for an automatic one
+	Password   string  `json:"password,omitempty"` // the user's
+}
+
+// NodeStorage says how the node's data is protected while the machine is off.
+type NodeStorage struct {
+	Encrypted bool   `json:"encrypted"`         // only then can the lock be changed while the node runs
+	Method    string `json:"method"`            // what holds the key: none, passphrase, usb, tpm or unknown
+	Request   string `json:"request,omitempty"` // for an admin, whose answer serves as NodeStorageChange.Current
+}
+
+// NodeStorageChange is the body of POST /v1/this-node/storage.
+type NodeStorageChange struct {
+	Passphrase string `json:"passphrase"` // empty for no lock
+	Duress     string `json:"duress,omitempty"`
+	Current    string `json:"current,omitempty"` // of an existing lock: its passphrase, recovery phrase, or an admin's words
+	Password   string `json:"password"`          // the user's
+}
+
+// NodeStorageChanged is the response to a NodeStorageChange.
+type NodeStorageChanged struct {
+	Method string `json:"method"`
+	Words  string `json:"words,omitempty"` // the new recovery phrase
+
+	Warning string `json:"warning,omitempty"` // the lock is set, but a former secret remains
 }
 
 // NodeClock is the time that the node shows, and the evidence for it.
@@ -48,6 +104,7 @@ type NodeHotspot struct {
 type NodeSilence struct {
 	ForS    int64 `json:"for_s"`
 	OwnLink bool  `json:"own_link,omitempty"` // also silence ThisNode.OwnLinks
+	WiFiOff bool  `json:"wifi_off,omitempty"` // as in Silence
 }
 
 // NodeTime is the body of POST /v1/this-node/clock.

@@ -28,6 +28,7 @@ const SocketVariable = "OUTRIDER_HOST_HELPER"
 // Limits, in bytes.
 const (
 	maxArgument = 128
+	maxWiFi     = 8000 // of a request to the Wi-Fi service
 	maxResponse = 64 << 10
 )
 
@@ -64,6 +65,22 @@ func (s Socket) HotspotOff(ctx context.Context) error {
 	return err
 }
 
+// WiFi passes a request to the Wi-Fi service, and decodes its answer.
+func (s Socket) WiFi(ctx context.Context, request, answer any) error {
+	line, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	if len(line) > maxWiFi {
+		return failure("the request is too long for the node's helper")
+	}
+	output, err := s.send(ctx, "wifi", string(line), "")
+	if err == nil && !findJSON(output, answer) {
+		err = failure("the Wi-Fi service gave no answer; try again")
+	}
+	return err
+}
+
 // Drives lists the USB drives that Sync accepts.
 func (s Socket) Drives(ctx context.Context) ([]wire.NodeDrive, error) {
 	output, err := s.run(ctx, "drives", "", "")
@@ -84,6 +101,10 @@ func (s Socket) run(ctx context.Context, job, first, second string) (string, err
 	if max(len(first), len(second)) > maxArgument || strings.ContainsFunc(first+second, unicode.IsControl) {
 		return "", &chat.Plain{Text: fmt.Sprintf("a name or passphrase must be one line of at most %d bytes", maxArgument), Is: chat.ErrInvalid}
 	}
+	return s.send(ctx, job, first, second)
+}
+
+func (s Socket) send(ctx context.Context, job, first, second string) (string, error) {
 	if !s.Available() {
 		return "", errNoHelper
 	}

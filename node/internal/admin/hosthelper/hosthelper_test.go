@@ -30,6 +30,7 @@ var fakes = map[string]string{
 	"carry-plugged": record + `echo "mount: a remark"; echo '{"took":3,"gave":2,"complete":true}'`,
 	"outrider": record + `case $* in
 *=bad*) echo '{"error":{"message":"no Wi-Fi interface is free"}}' >&2; exit 9 ;;
+*wifi*) head -n 1 ;;
 *password-file*) head -n 1 >>"$PATH/calls" ;;
 esac`,
 	"lsblk": `printf '%s\n' 'sda block:scsi:usb:pci   9000 ' 'sda1 block:scsi:usb:pci vfat  8000 MY\x20DRIVE' 'sdb1 block:scsi:usb ext4  7000 ' \
@@ -86,6 +87,12 @@ func TestJobsRunTheCommands(t *testing.T) {
 	check(s.HotspotOn(ctx, "", ""), "outrider --dir data --json hotspot on --ssid=")
 	check(s.HotspotOn(ctx, "truck *", "a $secret"), "outrider --dir data --json hotspot on --ssid=truck * --password-file=-\na $secret")
 	check(s.HotspotOff(ctx), "outrider --dir data --json hotspot off")
+	var echoed map[string]string
+	long := strings.Repeat("a $key\\\n", 600)
+	check(s.WiFi(ctx, map[string]string{"keys": long}, &echoed), "outrider --json wifi request")
+	if echoed["keys"] != long {
+		t.Errorf("the Wi-Fi service got %q, want the request unchanged", echoed)
+	}
 
 	drives, err := s.Drives(ctx)
 	if want := []wire.NodeDrive{{Name: "sda1", Label: "MY DRIVE", Bytes: 8000}, {Name: "sdb1", Bytes: 7000}}; err != nil || !slices.Equal(drives, want) {

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/here"
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/httpapi/httpd"
 )
 
@@ -50,13 +51,15 @@ func linksBetween(addrs []here.Addr, local, remote netip.Addr) []string {
 }
 
 func (p *Panel) beginSilence(r *httpd.Request, in wire.NodeSilence) error {
-	order := wire.Silence{ForS: in.ForS}
+	order := wire.Silence{ForS: in.ForS, WiFiOff: in.WiFiOff}
 	if !in.OwnLink {
 		order.Except = p.ownLinks(r)
 	}
 	switch {
-	case in.OwnLink && in.ForS > int64(maxCutOff/time.Second):
-		return httpd.BadRequest("a silence that includes your own link lasts at most a day")
+	case (in.OwnLink || in.WiFiOff) && in.ForS > int64(maxCutOff/time.Second):
+		return httpd.BadRequest("a silence that includes your own link, or switches Wi-Fi off, lasts at most a day")
+	case in.WiFiOff && p.WiFi.State() == nil:
+		return conflict("this node cannot switch its Wi-Fi off, and has not begun the silence", "begin it without that")
 	case !in.OwnLink && !r.Local && order.Except == nil:
 		return conflict("the node cannot tell which link reaches this device, and has not begun the silence", "include your own link, or connect to the node directly")
 	}
@@ -73,8 +76,10 @@ func (p *Panel) setHotspot(r *httpd.Request, in wire.NodeHotspotChange) (err err
 	if err := p.reauthenticate(r, in.Password); err != nil {
 		return err
 	}
+	silences := p.Silence.List()
+	wifiOff := slices.ContainsFunc(silences, func(s wire.Silence) bool { return s.WiFiOff })
 	switch now := p.hotspot(r); {
-	case in.On && now.SSID == "" && len(p.Silence.List()) > 0:
+	case in.On && (wifiOff || now.SSID == "" && len(silences) > 0):
 		return conflict("a hotspot transmits, and the node keeps radio silence", "end the silence first")
 	case in.On:
 		r.WithoutDeadline(func() { err = p.Helper.HotspotOn(r.Context(), in.SSID, in.Passphrase) })
@@ -84,4 +89,22 @@ func (p *Panel) setHotspot(r *httpd.Request, in wire.NodeHotspotChange) (err err
 		r.WithoutDeadline(func() { err = p.Helper.HotspotOff(r.Context()) })
 	}
 	return err
+}
+
+// changeWiFi makes a change on trial. It may cut the caller off, and is then undone.
+func (p *Panel) changeWiFi(r *httpd.Request, in wire.NodeWiFiChange) (err error) {
+	if err := p.reauthenticate(r, in.Password); err != nil {
+		return err
+	}
+	in.Password = ""
+	r.WithoutDeadline(func() { err = p.WiFi.Ask(r.Context(), hostwifi.Request{Change: &in, Trial: true}) })
+	return err
+}
+
+// endTrial returns the handler that keeps the change on trial, or undoes it.
+func (p *Panel) endTrial(request hostwifi.Request) httpd.Handler {
+	return p.change(func(r *httpd.Request) (err error) {
+		r.WithoutDeadline(func() { err = p.WiFi.Ask(r.Context(), request) })
+		return err
+	})
 }

@@ -4,9 +4,9 @@
 //
 // Such a member is trusted with the node's availability, but not with its secrets:
 //
-//   - No request names a path or an address. Ports and drives are chosen from the node's lists.
+//   - No request names a path, or an address to connect to. Ports and drives are chosen from the node's lists.
 //   - A backup is encrypted with a passphrase that only full admins can get.
-//   - The clock, the hotspot and a backup need the user's password besides the session.
+//   - The clock, the hotspot, Wi-Fi, the storage lock and a backup need the user's password besides the session.
 package panel
 
 import (
@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 
 	"outrider/mesh/here"
 	"outrider/mesh/identity"
@@ -21,6 +22,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/home"
 	"outrider/node/internal/admin/hosthelper"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/internal/transport/silence"
 	"outrider/node/report"
@@ -36,12 +38,17 @@ type Panel struct {
 
 	Home      *home.Home
 	Helper    hosthelper.Socket
+	WiFi      *hostwifi.Client
 	Silence   *silence.Service
 	Addrs     func() []here.Addr
 	Clock     *Clock
 	Equipment *Equipment
 	Backups   *Backups
 	Log       *slog.Logger
+
+	LockChanged func() // called after a change of the storage lock
+
+	changingLock sync.Mutex
 }
 
 func conflict(message, hint string) error {
@@ -62,7 +69,7 @@ func (p *Panel) state(r *httpd.Request) (any, error) {
 	return wire.ThisNode{
 		Helper: p.Helper.Available(), AdminKey: p.Home.IsAdmin(), Silence: p.Silence.Status(), OwnLinks: httpd.OrEmpty(p.ownLinks(r)),
 		Clock: p.Clock.view(), Radios: p.Equipment.radios(), Ports: p.Equipment.portNames(), Regions: air.Regions(),
-		GPS: p.Equipment.gps(), Hotspot: p.hotspot(r),
+		GPS: p.Equipment.gps(), Hotspot: p.hotspot(r), Storage: p.storage(), WiFi: p.WiFi.State(),
 	}, nil
 }
 

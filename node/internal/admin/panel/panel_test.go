@@ -15,6 +15,7 @@ import (
 	"outrider/mesh/here"
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/internal/transport/silence"
 	"outrider/node/position"
@@ -36,7 +37,7 @@ func newPanel(t *testing.T) *Panel {
 	t.Cleanup(func() { h.Close() })
 	d := silence.For(h, slog.New(slog.DiscardHandler))
 	d.Interfaces = func() []string { return []string{"wlan0", "eth0"} }
-	return &Panel{Home: h, Silence: silence.Open(d), Addrs: func() []here.Addr { return addrs }}
+	return &Panel{Home: h, WiFi: hostwifi.NewClient("", nil, nil), Silence: silence.Open(d), Addrs: func() []here.Addr { return addrs }}
 }
 
 // anyPassword accepts every password.
@@ -63,6 +64,7 @@ func TestSilenceSparesThePhonesLink(t *testing.T) {
 		{"10.42.0.7", wire.NodeSilence{ForS: 600, OwnLink: true}, "wlan0 eth0 lora"},
 		{"127.0.0.1", wire.NodeSilence{ForS: 600}, "wlan0 eth0 lora"},
 		{"10.42.0.7", wire.NodeSilence{ForS: 86401, OwnLink: true}, ""},
+		{"10.42.0.7", wire.NodeSilence{ForS: 600, OwnLink: true, WiFiOff: true}, ""}, // nothing here could switch it off
 		{"192.0.2.1", wire.NodeSilence{ForS: 600}, ""},
 	} {
 		err := p.beginSilence(from(c.phone), c.in)

@@ -2,6 +2,7 @@ package panel
 
 import (
 	"outrider/node/api/wire"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/httpapi/httpd"
 )
 
@@ -19,7 +20,7 @@ func (p *Panel) Routes() (t httpd.Table) {
 	handle("POST /v1/this-node/silence", posted(p, p.beginSilence), httpd.Doc{
 		Summary: "Begin radio silence from the web app", Request: wire.NodeSilence{}, Response: wire.ThisNode{},
 		Text: "Silences all links but the caller's own for `for_s` seconds. With `own_link` it silences those too, for at most a day, " +
-			"and the response cannot reach another machine.",
+			"and the response cannot reach another machine. `wifi_off` also switches all Wi-Fi off, for at most a day.",
 	})
 	handle("DELETE /v1/this-node/silence", p.change(func(*httpd.Request) error { return p.Silence.End(nil) }), httpd.Doc{
 		Summary: "End all radio silence from the web app", Response: wire.ThisNode{},
@@ -44,6 +45,24 @@ func (p *Panel) Routes() (t httpd.Table) {
 		Summary: "Change the hotspot", Request: wire.NodeHotspotChange{}, Response: wire.ThisNode{},
 		Text: "Takes `on`, the user's `password`, and optionally `ssid` and `passphrase`. Starting it during radio silence, or stopping it " +
 			"from a device that uses it, is `409 wrong_state`.",
+	})
+	handle("POST /v1/this-node/wifi", posted(p, p.changeWiFi), httpd.Doc{
+		Summary: "Try a change of Wi-Fi links, the joined Wi-Fi or a port's address", Request: wire.NodeWiFiChange{}, Response: wire.ThisNode{},
+		Text: "Takes the user's `password`, and `links`, or `network` with `passphrase`, or `port` with `address`. The change is undone after " +
+			"`wifi.undo_in_s` seconds or a restart, unless it is kept. If it cuts the caller off, no response arrives.",
+	})
+	handle("PUT /v1/this-node/wifi/trial", p.endTrial(hostwifi.Request{Keep: true}), httpd.Doc{
+		Summary: "Keep the change on trial", Response: wire.ThisNode{},
+		Text: "If it has been undone already, the answer is `409 wrong_state`.",
+	})
+	handle("DELETE /v1/this-node/wifi/trial", p.endTrial(hostwifi.Request{Undo: true}), httpd.Doc{
+		Summary: "Undo the change on trial", Response: wire.ThisNode{},
+	})
+	handle("POST /v1/this-node/storage", httpd.JSON(p.setStorage), httpd.Doc{
+		Summary: "Set or remove the storage passphrase", Request: wire.NodeStorageChange{}, Response: wire.NodeStorageChanged{},
+		Text: "Takes the user's `password`, the new `passphrase` or none, and optionally `duress`. If there is a lock, `current` must be its " +
+			"passphrase, its recovery phrase or an admin's words; otherwise the answer is `401 bad_words`. A node whose storage is not " +
+			"`encrypted` answers `409 wrong_state`.",
 	})
 	handle("GET /v1/this-node/drives", httpd.JSON(p.drives), httpd.Doc{
 		Summary: "List USB drives", Response: wire.NodeDrives{},

@@ -19,7 +19,7 @@ func Routes(s *Service) (t httpd.Table) {
 		Summary: "Begin radio silence", Request: wire.Silence{}, Response: wire.Silences{},
 		Text: "For `for_s` seconds, silences all links, or all but those in `except`, or those in `links`. It replaces an order " +
 			"for the same links, and adds to other orders. The response comes once the silence is in force. An unknown link " +
-			"is `404`.",
+			"is `404`. With `wifi_off`, the package's Wi-Fi service also switches all Wi-Fi off until the silence ends.",
 	})
 	t.Handle("POST /v1/silence/end", httpd.Operator, httpd.Posted(func(_ context.Context, in wire.SilenceEnd) (wire.Silences, error) {
 		err := s.End(in.Links)

@@ -43,7 +43,9 @@ type Deps struct {
 	Radios     func() []string
 	// Block is egress.Block. It is nil where the node has no real sockets.
 	Block func(silent func(name string) bool) error
-	Log   *slog.Logger
+	// Host tells the machine's Wi-Fi service of a change, and returns once that is in force. It may be nil.
+	Host func([]wire.Silence) error
+	Log  *slog.Logger
 }
 
 // Hooks connect a Service to the links of a running member.
@@ -65,6 +67,7 @@ type Service struct {
 	blocking bool
 	blockErr error
 	saveErr  error
+	hostErr  error
 	saved    time.Time
 }
 
@@ -117,6 +120,9 @@ func (s *Service) Status() wire.Silences {
 	if s.blockErr != nil {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("Some TCP sockets could not be changed (%v). Take the silent interfaces down.", s.blockErr))
 	}
+	if s.hostErr != nil && len(out.Silences) > 0 {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("The machine's Wi-Fi may still transmit (%v).", s.hostErr))
+	}
 	if s.saveErr != nil {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("The last change could not be stored, and a restart would undo it (%v). Free some disk space.", s.saveErr))
 	}
@@ -130,6 +136,9 @@ func (s *Service) Begin(in wire.Silence) error {
 		return httpd.BadRequest("for_s must be from 1 second to 30 days")
 	case len(in.Links) > 0 && len(in.Except) > 0:
 		return httpd.BadRequest("name either the silent links or the exceptions")
+	}
+	if in.WiFiOff && len(in.Links) > 0 {
+		return httpd.BadRequest("switching Wi-Fi off goes with a silence on all links")
 	}
 	in.Links, in.Except = set(in.Links), set(in.Except)
 	if err := s.known(slices.Concat(in.Links, in.Except)); err != nil {
@@ -192,6 +201,9 @@ func (s *Service) apply(next orders) {
 		time.Sleep(settle)
 	}
 	s.block()
+	if s.d.Host != nil {
+		s.hostErr = s.d.Host(s.List())
+	}
 	hooks.After()
 	s.d.Log.Info("radio silence changed", "orders", len(next))
 	select {

@@ -274,12 +274,16 @@ const serviceUnit = "/usr/lib/systemd/system/outrider.service"
 // StartCommand is what starts the node on dir: the service, where the package
 // is installed and dir is its folder.
 func StartCommand(dir string) string {
-	if layout.Root(dir) == systemDir {
-		if _, err := os.Stat(serviceUnit); err == nil {
-			return "systemctl start outrider"
-		}
+	if IsPackaged(dir) {
+		return "systemctl start outrider"
 	}
 	return "outrider up"
+}
+
+// IsPackaged reports whether the package is installed, and dir is its service's data directory.
+func IsPackaged(dir string) bool {
+	_, err := os.Stat(serviceUnit)
+	return err == nil && layout.Root(dir) == systemDir
 }
 
 // DecodeRaw decodes an answer that was kept as it came.

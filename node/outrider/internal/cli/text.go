@@ -140,7 +140,11 @@ func OnlyDigits(s string) string {
 
 // SilenceText names the silent links and the time that is left.
 func SilenceText(s wire.Silence) string {
-	return Clean(s.LinksText()) + " for " + (time.Duration(s.ForS) * time.Second).String()
+	text := Clean(s.LinksText()) + " for " + (time.Duration(s.ForS) * time.Second).String()
+	if s.WiFiOff {
+		text += ", with Wi-Fi switched off"
+	}
+	return text
 }
 
 // BannerText is the banner in words.

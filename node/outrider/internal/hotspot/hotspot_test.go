@@ -15,7 +15,7 @@ func FuzzProfile(f *testing.F) {
 	f.Add("truck 7", `pass=word;#"`)
 	f.Add("a\npsk=x", "password")
 	f.Fuzz(func(t *testing.T, ssid, password string) {
-		h := Hotspot{SSID: ssid, Password: password, Interface: "wlan0", Address: "10.42.0.1"}
+		h := Hotspot{SSID: ssid, Password: password, Interface: "wlan0", Address: "10.42.0.1", Channel: 6}
 		if got := parseProfile(h.profile()); h.valid() && got != h {
 			t.Errorf("wrote %+v, read %+v", h, got)
 		}
@@ -28,7 +28,7 @@ func TestAnInterfaceThatStaysUnavailableIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	for iface, want := range map[string]error{"wlan0": errUnavailable, "wlan1": nil} {
-		if got := m.activate(t.Context(), iface, 0); !errors.Is(got, want) {
+		if got := m.activate(t.Context(), iface, 0, hotspotUp...); !errors.Is(got, want) {
 			t.Errorf("activating %s: %v, want %v", iface, got, want)
 		}
 	}

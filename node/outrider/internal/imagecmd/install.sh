@@ -37,6 +37,15 @@ installed >/run/before
 for name in network-manager wpasupplicant dnsmasq-base; do
 	grep -q "^$name=" /run/before || set -- "$@" "$name"
 done
+for name in iw iproute2; do
+	if grep -q "^$name=" /run/before; then
+		continue
+	elif grep -qx "Package: $name" Packages; then
+		set -- "$@" "$name"
+	else
+		echo "@warning the nodes cannot link by Wi-Fi without the package $name: add it to a folder of --packages"
+	fi
+done
 set -- --yes --no-install-recommends --no-remove install "$@"
 apt_get --simulate "$@" >/run/plan 2>&1 || {
 	grep -E '^E: |Depends: |Breaks: |Conflicts: ' /run/plan || true
@@ -55,11 +64,29 @@ rm $policy
 installed | comm -13 /run/before - | sed 's/^/@installed /'
 
 echo "@step preparing the first start"
-systemctl enable NetworkManager.service outrider.service outrider-setup.service outrider-http.socket
+systemctl enable NetworkManager.service outrider.service outrider-wifi.service outrider-setup.service outrider-http.socket
 # It would hold up the boot until somebody answers on the console.
 systemctl mask systemd-firstboot.service
 touch "$boot/outrider-hotspot.txt"
 date +%s >/etc/outrider-image-date # for setup-hook
+(umask 077 && echo '{"links":true}' | write /var/lib/outrider-wifi/settings)
+# Cloud-init would give each port a DHCP profile, which takes precedence over the one below.
+[ ! -d /etc/cloud ] || echo 'network: {config: disabled}' | write /etc/cloud/cloud.cfg.d/99-outrider-network.cfg
+# The standard firmware of a Raspberry Pi 3B+, 4 or 5 takes about seven phones and nodes, the minimal one 19.
+minimal=$(update-alternatives --list cyfmac43455-sdio.bin 2>/dev/null | grep -m 1 minimal) &&
+	update-alternatives --quiet --set cyfmac43455-sdio.bin "$minimal"
+# Raspberry Pi OS asks for a new user on the screen, in place of the login prompt with the device code.
+# A userconf.txt that is added later still works.
+if systemctl --quiet is-enabled userconfig.service 2>/dev/null; then
+	printf '[Unit]\nConditionPathExistsGlob=%s/userconf*\n' "$boot" | write /etc/systemd/system/userconfig.service.d/outrider.conf
+	systemctl enable getty@tty1.service
+fi
+
+# The card must not record who was near: no journal, no DHCP leases of phones, no swapped memory.
+printf '[Journal]\nStorage=volatile\nForwardToSyslog=no\n' | write /etc/systemd/journald.conf.d/outrider.conf
+echo leasefile-ro | write /etc/NetworkManager/dnsmasq-shared.d/outrider-leases.conf
+[ ! -d /etc/rpi ] || printf '[Main]\nMechanism=zram\n' | write /etc/rpi/swap.conf.d/80-outrider.conf
+
 if [ -n "$COUNTRY" ]; then
 	echo "options cfg80211 ieee80211_regdom=$COUNTRY" | write /etc/modprobe.d/outrider-wifi.conf
 	[ -e /lib/firmware/regulatory.db ] ||
@@ -107,6 +134,3 @@ if [ -x /usr/sbin/sshd ]; then
 fi
 
 awk -F: '$2 == "" { print "@warning the account " $1 " has no password, so anybody with a keyboard can log in: set one on each node" }' /etc/shadow
-if systemctl --quiet is-enabled userconfig.service 2>/dev/null && [ ! -e "$boot/userconf.txt" ]; then
-	echo "@warning Raspberry Pi OS lets the first person with a keyboard create an administrator: put a userconf.txt on the boot partition"
-fi

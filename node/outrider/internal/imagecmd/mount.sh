@@ -58,6 +58,10 @@ if [ "$GROW" != 0 ]; then
 	find_partitions
 fi
 
+# With this feature, the node's data is encrypted from its first byte.
+tune2fs -O encrypt "$image?offset=$offset" >/dev/null ||
+	echo "@warning the root file system cannot encrypt, so nodes can get no storage lock: use a stock image with a checked ext4"
+
 mount -t ext4 -o "loop,offset=$offset,sizelimit=$size" "$image" "$root" ||
 	fail "cannot mount the image: this needs loop devices and an undamaged stock image"
 if [ "$GROW" != 0 ]; then

@@ -20,10 +20,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/egress"
+	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/internal/admin/capture"
+	"outrider/node/internal/admin/hosthelper"
+	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/base/layout"
 	"outrider/node/internal/base/sleep"
 	"outrider/node/internal/base/storagekey"
@@ -40,6 +43,7 @@ const deviceInterval = 2 * time.Second
 type Options struct {
 	Root     string // of the data directory, whose process lock the caller holds
 	Settings config.Config
+	Helper   hosthelper.Socket
 	Log      *slog.Logger
 	Ready    func(urls []string) // called once the page listens
 	// Erase is called for the duress passphrase. It calls keysGone as early as it can.
@@ -51,8 +55,10 @@ type Options struct {
 func Serve(ctx context.Context, o Options) error {
 	ctx, unlocked := context.WithCancel(ctx)
 	defer unlocked()
+	wifi := hostwifi.NewClient(o.Helper, func() []identity.NetworkSecret { return nil }, o.Log)
 	quiet := silence.Open(silence.Deps{
-		Path: layout.Path(o.Root, "silence"), Interfaces: silence.Interfaces, Radios: func() []string { return nil }, Block: egress.Block, Log: o.Log,
+		Path: layout.Path(o.Root, "silence"), Interfaces: silence.Interfaces, Radios: func() []string { return nil }, Block: egress.Block,
+		Host: wifi.Tell, Log: o.Log,
 	})
 	secure, name, err := o.tlsConfig()
 	if err != nil {
@@ -73,6 +79,7 @@ func Serve(ctx context.Context, o Options) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return open.Serve(ctx, s.handler(gate, silence.Routes(quiet))) })
 	g.Go(func() error { return quiet.Run(ctx) })
+	g.Go(func() error { return wifi.Run(ctx, quiet.List) })
 	g.Go(func() error {
 		o.answerName(ctx, name)
 		return nil

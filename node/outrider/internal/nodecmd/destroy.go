@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -64,6 +65,9 @@ type destroyResult struct {
 	Hotspot bool     `json:"hotspot,omitempty"`              // the system keeps the hotspot's password
 	Left    []string `json:"not_destroyed,omitempty"`
 	Others  []string `json:"other_files,omitempty"` // files in the data directory that are not the node's
+
+	Encrypted bool `json:"encrypted"`            // the data directory was
+	Discarded bool `json:"free_space_discarded"` // as by fstrim
 }
 
 func destroy(ctx context.Context, a *cli.App, f destroyFlags) error {
@@ -112,18 +116,20 @@ func destroy(ctx context.Context, a *cli.App, f destroyFlags) error {
 	d, err := home.Destroy(ctx, home.Order{
 		Dir: dir, Files: provision.SecretFiles(dir, c), Node: cli.NodeProcess(ctx, dir), Told: func(d home.Destruction) {
 			if !a.JSON {
-				a.Printf("no key of this node is left (%.1f s); removing the encrypted data\n", d.Keys.Seconds())
+				a.Printf("the node's key files are overwritten (%.1f s); removing its other data\n", d.Keys.Seconds())
 			}
 		},
 	})
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitRefused, Code: "no_permission", Message: err.Error(), Hint: "run this as root, or as the account that runs the node"}
 	}
+	returnToSetup(ctx, dir)
 	out.KeysMS = d.Keys.Milliseconds()
 	out.Backups = d.Backups
 	out.Away = d.Away
 	out.Left = d.Left
 	out.Others = d.Others
+	out.Encrypted, out.Discarded = d.Encrypted, d.Discarded
 	if d.Remained != "" {
 		out.Left = append(out.Left, d.Remained)
 	}
@@ -136,6 +142,14 @@ func destroy(ctx context.Context, a *cli.App, f destroyFlags) error {
 		err = &cli.Failure{Exit: cli.ExitFault, Code: "not_all", Message: "not everything could be destroyed: " + strings.Join(out.Left, "; "), Hint: "run it again as root, or physically destroy the disk"}
 	}
 	return err
+}
+
+// returnToSetup has the package serve the setup page again. The service does that itself, but only if it
+// stops after the erase.
+func returnToSetup(ctx context.Context, dir string) {
+	if os.Geteuid() == 0 && cli.IsPackaged(dir) {
+		_ = exec.CommandContext(ctx, "/usr/lib/outrider/setup-hook", "stopped").Run() // at the latest, the page returns at the next boot
+	}
 }
 
 // holdsNode reports whether dir looks like a data directory, even one that has lost files.
@@ -167,12 +181,29 @@ func archiveFolders(ctx context.Context, a *cli.App) (out []string) {
 	return out
 }
 
+// onTheDisk says what a card reader can still find.
+func (d destroyResult) onTheDisk() string {
+	const names, trim = "the names of files, in the file system's journal", "; discard it with: sudo fstrim --all"
+	switch {
+	case d.Encrypted && d.Discarded:
+		return "the names of files from before the data directory was encrypted, if it ever ran without"
+	case d.Encrypted:
+		return "earlier settings, and any data from before the data directory was encrypted, in the disk's free space" + trim
+	case d.Discarded:
+		return names + "; the disk's free space is discarded"
+	}
+	return "earlier copies of the node's keys, names and titles, in the disk's free space" + trim
+}
+
 // showDestroyed prints the result, including the data that the command could not erase.
 func showDestroyed(a *cli.App, d destroyResult) {
 	for _, b := range d.Backups {
 		a.Printf("destroyed the backup %s\n", cli.Clean(b))
 	}
 	a.Printf("the node in %s is gone\n\nThis command could not erase:\n", cli.Clean(d.Dir))
+	a.Printf("  %s\n", d.onTheDisk())
+	a.Printf("  what flash chips keep of overwritten or discarded blocks\n")
+	a.Printf("  the system's journal and DHCP leases, unless this machine runs from Outrider's image\n")
 	for _, b := range d.Away {
 		a.Printf("  the backup %s, on a drive that is not connected\n", cli.Clean(b))
 	}

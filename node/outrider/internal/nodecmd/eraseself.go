@@ -27,7 +27,7 @@ func selfEraser(dir, settingsFile string, c config.Config, log *slog.Logger) fun
 		// With --json nothing is printed before the end, so a closed output cannot stop it.
 		args := []string{os.Args[0], "destroy", "--yes", "--json", "--dir", layout.Root(dir), "--config", settingsFile}
 		err := syscall.Exec("/proc/self/exe", args, os.Environ())
-		provision.EraseSilently(context.Background(), dir, c, func() {})
+		provision.EraseSilently(context.Background(), dir, c)
 		log.Error("the node was erased while it ran; run `outrider destroy` to be sure", "err", err)
 		os.Exit(int(cli.ExitFault))
 	})

@@ -13,6 +13,8 @@ import (
 	"outrider/node/outrider/internal/provision"
 )
 
+const profilesDir = "/etc/NetworkManager/system-connections"
+
 func HotspotCmd(a *cli.App) *cobra.Command {
 	m := hotspot.Manager{Command: "nmcli"}
 	var want hotspot.Hotspot
@@ -60,7 +62,7 @@ It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.
 	c.Flags().StringVar(&want.SSID, "ssid", "", "the Wi-Fi network's name")
 	c.Flags().StringVar(&want.Address, "address", "", "the node's IPv4 address on the hotspot; give each node its own")
 	c.Flags().StringVar(&want.Interface, "interface", "", "the Wi-Fi interface, even if it is in use")
-	c.Flags().StringVar(&m.Profiles, "profiles", "/etc/NetworkManager/system-connections", "where NetworkManager keeps its profiles")
+	c.Flags().StringVar(&m.Profiles, "profiles", profilesDir, "where NetworkManager keeps its profiles")
 	cli.PasswordFlag(c, &passwordFile, "password-file", "the Wi-Fi password")
 	return c
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"outrider/node/home"
+	"outrider/node/internal/admin/hosthelper"
 	"outrider/node/internal/base/layout"
 	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
@@ -57,7 +58,7 @@ func awaitUnlock(ctx context.Context, a *cli.App, dir, settingsFile string, log 
 		return err
 	}
 	return lockedpage.Serve(ctx, lockedpage.Options{
-		Root: root, Settings: c, Log: log,
+		Root: root, Settings: c, Helper: hosthelper.Socket(a.Env(hosthelper.SocketVariable)), Log: log,
 		Ready: func(urls []string) {
 			ready(statusLocked)
 			if a.JSON {
@@ -68,7 +69,7 @@ func awaitUnlock(ctx context.Context, a *cli.App, dir, settingsFile string, log 
 		},
 		Erase: func(keysGone func()) {
 			lock.Close()
-			provision.EraseSilently(ctx, root, c, keysGone)
+			provision.EraseUnderDuress(ctx, root, c, keysGone)
 		},
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"outrider/node/fleet/boot"
 	"outrider/node/home"
 	"outrider/node/internal/base/machine"
+	"outrider/node/internal/base/storagekey"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
@@ -88,6 +89,7 @@ func supervise(ctx context.Context, a *cli.App, dir, file string, reexec func())
 		c = config.Default()
 	}
 	log, n := logger(a.Err, c.Log), newNotifier(a.Env)
+	_ = os.Setenv(storagekey.OpenerVariable, "1") // for the node, here or in a child; the name is valid
 	g := newSupervisor(a, dir, file, log)
 	watched, done := context.WithCancel(ctx)
 	var watch sync.WaitGroup

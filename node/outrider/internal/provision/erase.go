@@ -2,12 +2,14 @@ package provision
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 
 	"outrider/atak/feed"
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/internal/base/layout"
+	"outrider/store/keep"
 )
 
 // SecretFiles returns the paths of the credentials that the settings name: for the core, for
@@ -37,8 +39,28 @@ func SecretFiles(dir string, c config.Config) (out []string) {
 	return out
 }
 
-// EraseSilently erases the node in dir and reports nothing, as the duress passphrase needs. It
+// EraseSilently erases the node in dir and reports nothing.
+func EraseSilently(ctx context.Context, dir string, c config.Config) {
+	_, _ = home.Destroy(ctx, home.Order{Dir: dir, Files: SecretFiles(dir, c), Told: func(home.Destruction) {}})
+}
+
+// EraseUnderDuress erases the locked node in dir, and leaves one that refuses every passphrase. It
 // calls keysGone before it removes the encrypted data.
-func EraseSilently(ctx context.Context, dir string, c config.Config, keysGone func()) {
-	_, _ = home.Destroy(ctx, home.Order{Dir: dir, Files: SecretFiles(dir, c), Told: func(home.Destruction) { keysGone() }})
+func EraseUnderDuress(ctx context.Context, dir string, c config.Config, keysGone func()) {
+	_, _ = home.Destroy(ctx, home.Order{Dir: dir, Files: SecretFiles(dir, c), Disguise: true, Told: func(home.Destruction) {
+		keysGone()
+		_ = keepPageSettings(layout.Path(dir, config.FileName), c) // nobody may be told
+	}})
+}
+
+// keepPageSettings overwrites a settings file with one that has only what the locked page shows.
+func keepPageSettings(path string, c config.Config) (err error) {
+	file := []byte(config.Sample())
+	for _, key := range []string{"profile", "page.listen", "page.allowed_hosts", "page.mdns"} {
+		items, _ := c.Items(key)
+		if file, err = config.Set(file, key, items); err != nil {
+			return errors.Join(err, keep.Erase(path, nil))
+		}
+	}
+	return keep.Supersede(path, file, nil)
 }

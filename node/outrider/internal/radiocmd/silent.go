@@ -38,6 +38,8 @@ The kernel and other programs can still transmit: see "outrider help silence".`,
 		RunE: func(cmd *cobra.Command, links []string) error {
 			r.Links = links
 			switch begin := cmd.Flags().Changed("for"); {
+			case r.WiFiOff && !begin:
+				return cli.UsageError("--wifi-off needs --for")
 			case r.end && (begin || len(r.Except) > 0):
 				return cli.UsageError("--end takes neither --for nor --except")
 			case begin:
@@ -54,6 +56,7 @@ The kernel and other programs can still transmit: see "outrider help silence".`,
 	}
 	c.Flags().StringVar(&length, "for", "", "how long, up to 30d")
 	c.Flags().StringSliceVar(&r.Except, "except", nil, "`links` that may still transmit")
+	c.Flags().BoolVar(&r.WiFiOff, "wifi-off", false, "also switch all Wi-Fi off, which stops the hotspot's beacons")
 	c.Flags().BoolVar(&r.end, "end", false, "end the silence now, on the named links or all")
 	return c
 }

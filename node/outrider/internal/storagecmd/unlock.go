@@ -87,7 +87,7 @@ func (f unlockFlags) unlock(ctx context.Context, a *cli.App, dir string) error {
 	err = lockedpage.Unlock(ctx, dir, secret)
 	if errors.Is(err, storagekey.ErrDuress) {
 		c, _, _ := datadir.LoadSettings(a, "") // bad settings must not prevent it
-		provision.EraseSilently(ctx, dir, c, func() {})
+		provision.EraseUnderDuress(ctx, dir, c, func() {})
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import { call } from './calls.mjs';
 import { MIN_PASSWORD, field, form, mend, newPassword } from './forms.mjs';
 import { codeOf, invitationFields, verbatim } from './invitation.mjs';
 import { stepForm, stepHead } from './steps.mjs';
+import { storageChoice } from './storage.mjs';
 import { say } from './words.mjs';
 
 /** @typedef {(title: string, ...parts: unknown[]) => void} Show */
@@ -47,7 +48,7 @@ export async function askDeviceCode(show, fragment) {
   const scanButton = h('button', { type: 'button', class: 'button wide', id: 'setup-scan', onclick: scan }, icon('qr'), h('span', say('setup.scan')));
   show(say('setup.title'), form('setup-check', say('code.next'), [hint(say('setup.intro')), scanButton, field(code.id, say('setup.code'), code)], async () => {
     await call('POST', '/setup/check', { code: code.value });
-    await checkClock(show, code.value, (clockWarning) => chooseAction(show, code.value, link, clockWarning));
+    await checkClock(show, code.value, (clockWarning) => chooseAction(show, { code: code.value, link, canLock: about.can_lock }, clockWarning));
   }, say('setup.working')));
   if (code.value) code.form?.requestSubmit();
 }
@@ -74,18 +75,22 @@ async function checkClock(show, code, next) {
   return show(say('setup.title'), setForm, h('div', { class: 'door-more' }, keepButton));
 }
 
-/** @type {(show: Show, code: string, link: string, clockWarning: unknown) => void} */
-function chooseAction(show, code, link, clockWarning) {
+/** @type {(show: Show, device: {code: string, link: string, canLock: boolean}, clockWarning: unknown) => void} */
+function chooseAction(show, device, clockWarning) {
+  const { code, link } = device;
+  const storage = storageChoice(device.canLock);
   const atak = h('input', { type: 'checkbox', id: 'setup-atak' });
   const atakOption = option(atak, say('setup.atak'));
   /** @type {(action: string, parts: Action) => void} */
   const open = (action, { steps, count = steps.length, submit }) => {
     /** @type {Send} */
     const send = async (plan, backup) => {
-      const made = await call('POST', '/setup', new Blob([JSON.stringify({ ...plan, action, code, atak: atak.checked }), '\n', backup ?? '']));
-      finish(show, made, plan.password ?? '', plan.admin_password ?? '');
+      const head = JSON.stringify({ ...plan, action, code, atak: atak.checked, storage_passphrase: storage.passphrase() });
+      const made = await call('POST', '/setup', new Blob([head, '\n', backup ?? '']));
+      showStorageWords(show, made.storage_words, () => finish(show, made, plan.password ?? '', plan.admin_password ?? ''));
     };
-    show(say(`setup.${action}`), stepForm(steps, count, () => submit(send), () => chooseAction(show, code, link, clockWarning)));
+    steps[steps.length - 1].fields.push(storage.fields);
+    show(say(`setup.${action}`), stepForm(steps, count, () => submit(send), () => chooseAction(show, device, clockWarning)));
   };
   const actions = { create: () => create(code, atakOption), join: () => join(link, atakOption), restore: () => restore(atakOption) };
   show(say('setup.title'), clockWarning, Object.entries(actions).map(([action, parts]) => h('div', { class: 'door-more' },
@@ -163,19 +168,27 @@ function restoreOutcome(damage) {
     damage.unnamed_files ? h('p', say('setup.lost.unnamed', { number: damage.unnamed_files })) : null)];
 }
 
-/** @type {(show: Show, made: {network: string, user_id?: string, words?: string, damage?: Damage}, password: string, adminPassword: string) => void} */
-function finish(show, { network, user_id: user, words, damage }, password, adminPassword) {
+const wordList = (/** @type {string} */ words) => h('ol', { class: 'door-sheet' }, words.split(' ').map((w) => h('li', w)));
+
+/** Shows the recovery phrase of a storage lock, if there is one. @type {(show: Show, words: string | undefined, next: () => void) => void} */
+function showStorageWords(show, words, next) {
+  if (!words) next();
+  else show(say('setup.step.words'), form('setup-storage-words', say('setup.words.written'), [warning(say('setup.storage.words')), wordList(words)], next));
+}
+
+/** @type {(show: Show, made: {network: string, user_id?: string, words?: string, storage_words?: string, damage?: Damage}, password: string, adminPassword: string) => void} */
+function finish(show, { network, user_id: user, words, storage_words: locked, damage }, password, adminPassword) {
   const title = damage?.incomplete ? say('setup.incomplete') : say('setup.done', { network });
   if (!user) { // it has the CA of the backup now; over plain HTTP the node finds out whether this browser has that
     const plain = Object.assign(new URL(location.origin), { protocol: 'http' });
-    show(title, form('setup-restored', say('login'), restoreOutcome(damage), () => location.assign(plain)));
+    show(title, form('setup-restored', say('login'), [restoreOutcome(damage), !locked && hint(say('setup.storage.unlocked'))], () => location.assign(plain)));
     return;
   }
   if (!words) {
     logIn(show, title, { user, password }).then(() => location.replace('/'));
     return;
   }
-  const phrase = [stepHead(say('setup.step.words'), CREATE_STEPS - 1, CREATE_STEPS), warning(say('setup.words')), h('ol', { class: 'door-sheet' }, words.split(' ').map((w) => h('li', w)))];
+  const phrase = [stepHead(say('setup.step.words'), CREATE_STEPS - 1, CREATE_STEPS), warning(say('setup.words')), wordList(words)];
   show(title, form('setup-words', say('setup.words.written'), phrase, async () => {
     await logIn(show, title, { user, password });
     await openChecklist(adminPassword);

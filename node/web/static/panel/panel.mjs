@@ -12,6 +12,8 @@ import { gps, radios } from './equipment.mjs';
 import { hotspot } from './hotspot.mjs';
 import { explain, notice, quiet, request } from './parts.mjs';
 import { silence } from './silence.mjs';
+import { storage } from './storage.mjs';
+import { wifi } from './wifi.mjs';
 
 /** @typedef {import('./parts.mjs').ThisNode} ThisNode */
 /** @typedef {import('./parts.mjs').Topic} Topic */
@@ -75,7 +77,7 @@ export function panelView() {
       list.hidden = true; // its states would be stale
     }
   };
-  const rows = [silence, clock, radios, gps, hotspot, usb, backup, log].map((topic) => row(topic, () => {
+  const rows = [silence, clock, radios, gps, hotspot, wifi, storage, usb, backup, log].map((topic) => row(topic, () => {
     refresh();
     soon('status');
   }));

@@ -10,12 +10,16 @@ import { choice, errorText } from '../ui/parts.mjs';
 /**
  * @typedef {{ name: string, state: string, neighbours: number, port?: string, problems?: string[] }} Radio
  * @typedef {{ for_s: number, links?: string[], except?: string[] }} Silence
+ * @typedef {{ encrypted: boolean, method: string, request?: string }} Storage
+ * @typedef {{ links: string, parent?: string, signal_dbm?: number, children: number, mesh?: string, network?: string, joined?: string,
+ *   ports: { name: string, fixed?: string, addresses: string[] }[], problems?: string[], undo_in_s?: number }} WiFi
  */
 /**
  * The response of GET /v1/this-node. The page adds `offset`: the seconds between the two clocks.
  * @typedef {{ helper: boolean, admin_key: boolean, silence: { silences: Silence[], warnings?: string[] }, own_links: string[],
  *   clock: { now: string, state: string }, offset: number, radios: Radio[], ports: string[], regions: string[],
- *   gps: { source: string, state: string }, hotspot: { ssid?: string, passphrase?: string, in_use?: boolean } }} ThisNode
+ *   gps: { source: string, state: string }, hotspot: { ssid?: string, passphrase?: string, in_use?: boolean },
+ *   storage: Storage, wifi?: WiFi }} ThisNode
  */
 /**
  * An open dialog. `show` replaces its content.
@@ -43,6 +47,8 @@ export const english = (/** @type {string[]} */ ...clauses) => h('span', { lang:
 
 /** The app's own texts for the general codes are about messages, so the node's reason is shown. @param {any} cause */
 export function explain(cause) {
+  if (cause.words) return cause.words;
+  if (cause.code === 'bad_words') return t('panel.storage.wrong');
   if (cause.code === 'policy') return t('panel.forbidden');
   if (cause.code === 'bad_password') return t('panel.wrong_password');
   return ['wrong_state', 'bad_request', 'not_found'].includes(cause.code) ? english(cause.message, cause.hint) : errorText(cause);

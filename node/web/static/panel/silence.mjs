@@ -20,13 +20,15 @@ function describe(order) {
 function showBegin(sheet, node) {
   const duration = select('silence-for', t('panel.silence.for'), DURATIONS.map((s) => [String(s), span(s)]), '3600');
   const consequence = h('div', { id: 'silence-consequence', 'aria-live': 'polite' });
-  const paint = () => replace(consequence, own.checked ? notice(t('panel.silence.cut')) : quiet(t('panel.silence.spared', { links: node.own_links.join(', ') })));
+  const wifiOff = h('input', { type: 'checkbox', id: 'silence-wifi', checked: Boolean(node.wifi) });
+  const cutOff = [notice(t('panel.silence.cut')), node.wifi && h('label', { class: 'check' }, wifiOff, h('span', t('panel.silence.wifi_off')))];
+  const paint = () => replace(consequence, own.checked ? cutOff : quiet(t('panel.silence.spared', { links: node.own_links.join(', ') })));
   const own = h('input', { type: 'checkbox', id: 'silence-own', onchange: paint });
   paint();
   const ownChoice = node.own_links.length > 0 && [h('label', { class: 'check' }, own, h('span', t('panel.silence.own'))), consequence];
   sheet.show(form('silence-begin', t('panel.silence.begin'), [notice(t('panel.silence.sos')), duration.el, ownChoice], async () => {
     try {
-      showActive(sheet, await request('POST', '/silence', { for_s: Number(duration.value()), own_link: own.checked }));
+      showActive(sheet, await request('POST', '/silence', { for_s: Number(duration.value()), own_link: own.checked, wifi_off: own.checked && wifiOff.checked }));
     } catch (cause) {
       if (!own.checked || !isUnreachable(cause)) throw cause;
       sheet.show(result(t('panel.unconfirmed')), quiet(t('panel.silence.limits')));
