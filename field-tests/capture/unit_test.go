@@ -167,8 +167,13 @@ func (u *unit) has(text string) {
 
 func (u *unit) awaitErased() {
 	u.t.Helper()
-	u.Await("an empty data directory", func() (bool, error) {
-		left, err := os.ReadDir(u.bravo.Dir)
+	u.awaitEmpty(u.bravo.Dir)
+}
+
+func (u *unit) awaitEmpty(dir string) {
+	u.t.Helper()
+	u.Await("an empty "+dir, func() (bool, error) {
+		left, err := os.ReadDir(dir)
 		if len(left) > 0 {
 			err = fmt.Errorf("got %v\n%s", left, u.bravo.Tail())
 		}

@@ -110,12 +110,22 @@ func Prepare(ctx context.Context) error {
 // Package builds the program from the working tree with the given version, and packs it into a
 // .deb as `make release` does. It returns the package's path.
 func Package(ctx context.Context, dir, version string) (string, error) {
+	return pack(ctx, dir, version, "")
+}
+
+// CheapPackage is Package with a test build's cheap password hashing. Under emulation, one hash of a
+// release takes half a minute.
+func CheapPackage(ctx context.Context, dir, version string) (string, error) {
+	return pack(ctx, dir, version, " -X outrider/mesh/identity/kdf.testBuild=1")
+}
+
+func pack(ctx context.Context, dir, version, linkerFlags string) (string, error) {
 	top, err := scenario.Root()
 	if err != nil {
 		return "", err
 	}
 	bin, deb := filepath.Join(dir, "outrider-"+version), filepath.Join(dir, "outrider_"+version+".deb")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -buildid= -X main.version="+version, "-o", bin, "./node/outrider")
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -buildid= -X main.version="+version+linkerFlags, "-o", bin, "./node/outrider")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	arch, err := exec.CommandContext(ctx, "dpkg", "--print-architecture").Output()
 	if err != nil {

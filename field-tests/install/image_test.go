@@ -25,7 +25,7 @@ func TestImage(t *testing.T) {
 	if err := install.Stock(t.Context(), dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := install.Package(t.Context(), filepath.Join(dir, "release"), "1.0.0"); err != nil {
+	if _, err := install.CheapPackage(t.Context(), filepath.Join(dir, "release"), "1.0.0"); err != nil {
 		t.Fatal(err)
 	}
 	before := shell(t, dir, "cksum stock.img")
@@ -35,7 +35,7 @@ func TestImage(t *testing.T) {
 	}
 	t.Run("refusals", func(t *testing.T) { imageRefusals(t, dir) })
 	if t.Run("contents", func(t *testing.T) { imageContents(t, dir) }) {
-		t.Run("boot", func(t *testing.T) { twoCards(t, dir) })
+		t.Run("boot", func(t *testing.T) { threeCards(t, dir) })
 	}
 }
 
@@ -50,6 +50,8 @@ func imageContents(t *testing.T, dir string) {
 		read("cat /etc/machine-id"):                            "uninitialized",
 		read("cat /etc/modprobe.d/outrider-wifi.conf"):         "regdom=DE",
 		read("stat /usr/sbin/dnsmasq"):                         "regular",
+		read("features"):                                       " encrypt",
+		read("cat /var/lib/outrider-wifi/settings"):            `"links":true`,
 		read("stat /var/lib/outrider/setup"):                   "not found",
 		read("stat /var/lib/dbus/machine-id"):                  "not found",
 		read("stat /var/lib/systemd/random-seed"):              "not found",

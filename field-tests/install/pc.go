@@ -89,10 +89,22 @@ func BootPC(ctx context.Context, dir, deb string) (*PC, error) {
 	return bootDisk(ctx, dir, "/dev/vda", nil)
 }
 
-// BootCard boots the file "disk" in dir, an image made from [Stock]. QEMU loads the kernel
-// itself. The PC's Ethernet port leads to cable, one end of a socket pair, and nowhere else.
-func BootCard(ctx context.Context, dir string, cable *os.File) (*PC, error) {
-	return bootDisk(ctx, dir, "/dev/vda2", cable, "-rtc", "base=2020-01-01") // as without a clock battery
+// BootCard boots the file "disk" in dir, an image made from [Stock]. QEMU loads the kernel itself. The
+// PC has one radio on air, where number identifies it. Its Ethernet port leads to cable, one end of
+// a socket pair, and nowhere else. Without a cable it has no port.
+func BootCard(ctx context.Context, dir string, air *Air, number int, cable *os.File) (*PC, error) {
+	listener, err := net.Listen("unix", filepath.Join(dir, "air"))
+	if err != nil {
+		return nil, err
+	}
+	defer listener.Close()
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			air.serve(number, conn)
+		}
+	}()
+	return bootDisk(ctx, dir, "/dev/vda2", cable, "-rtc", "base=2020-01-01", // as without a clock battery
+		"-chardev", "socket,id=air,path=air", "-device", "virtserialport,chardev=air,name=air")
 }
 
 // emulated holds kernel options for an emulated processor. With random addresses, QEMU would
@@ -107,7 +119,7 @@ func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File, optio
 	p := &PC{dir: dir}
 	p.qemu = exec.CommandContext(ctx, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35,sata=off,smbus=off", "-m", "1024",
 		"-kernel", filepath.Join(lower, "vmlinuz"), "-initrd", filepath.Join(lower, "initrd.img"),
-		"-append", "root="+rootDevice+" rw console=ttyS0 quiet systemd.wants=shell.service "+emulated,
+		"-append", "root="+rootDevice+" rw console=ttyS0 quiet systemd.wants=shell.service systemd.wants=air.service "+emulated,
 		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
 		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
 		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")
@@ -183,6 +195,11 @@ func (p *PC) Plug(image string) error {
 		return err
 	}
 	return p.qmp("device_add", map[string]any{"driver": "usb-storage", "id": "stick", "drive": "flash", "removable": true})
+}
+
+// SetCable plugs the Ethernet cable in, or pulls it.
+func (p *PC) SetCable(plugged bool) error {
+	return p.qmp("set_link", map[string]any{"name": "cable", "up": plugged})
 }
 
 // PlugSerial attaches a USB serial adapter, which discards what is written to it.

@@ -11,8 +11,8 @@ import (
 )
 
 // stockDisk lays a PC's root file system out like Raspberry Pi OS: a FAT boot partition, a
-// nearly full root partition, a pending first boot, and Wi-Fi switched off. The kernel
-// simulates two Wi-Fi adapters. To save emulation time, unrelated units are masked and udev
+// nearly full root partition, a pending first boot, and Wi-Fi switched off. Its Wi-Fi
+// adapters come from an [Air]. To save emulation time, unrelated units are masked and udev
 // looks only at the devices in use.
 const stockDisk = pcTree + `
 mv "$ROOT/srv/packages" packages
@@ -21,7 +21,19 @@ put() { rm -f "$ROOT/$1"; printf "$2" >"$ROOT/$1"; } # the old file is a link in
 put etc/fstab 'LABEL=root / ext4 defaults 0 0\nLABEL=BOOT /boot/firmware vfat defaults 0 0\n'
 put etc/machine-id 'uninitialized\n'
 put etc/modules 'mac80211_hwsim\n'
+put etc/modprobe.d/air.conf 'options mac80211_hwsim radios=0\n'
+printf %s "$RELAY" >"$ROOT/srv/air.pl"
 units=etc/systemd/system
+cat >"$ROOT/$units/air.service" <<'END'
+[Unit]
+Requires=dev-virtio\x2dports-air.device
+After=dev-virtio\x2dports-air.device systemd-modules-load.service
+Before=NetworkManager.service
+[Service]
+ExecStart=perl /srv/air.pl
+ExecStartPost=sh -c 'until [ -e /sys/class/net/wlan0 ]; do sleep 0.2; done'
+Nice=-15
+END
 mkdir "$ROOT/$units/systemd-modules-load.service.d" "$ROOT/$units/systemd-udev-trigger.service.d"
 put $units/systemd-modules-load.service.d/emulated.conf '[Service]\nTimeoutSec=600\n'
 put $units/systemd-udev-trigger.service.d/emulated.conf '[Service]\nExecStart=\nExecStart=udevadm trigger -c add -s block -s net -s pci -s virtio\n'
@@ -41,7 +53,9 @@ mkfs.ext4 -qF -b 4096 -L root -E offset=$((33 << 20)),nodiscard -d "$ROOT" stock
 
 // Stock writes stock.img to dir, a Debian disk image without Outrider. The folder "packages"
 // beside it gets the packages that the image lacks for a hotspot.
-func Stock(ctx context.Context, dir string) error { return makeDisk(ctx, dir, stockDisk) }
+func Stock(ctx context.Context, dir string) error {
+	return makeDisk(ctx, dir, stockDisk, "RELAY="+airRelay)
+}
 
 // makeDisk runs a script that begins with pcTree, in dir.
 func makeDisk(ctx context.Context, dir, script string, env ...string) error {

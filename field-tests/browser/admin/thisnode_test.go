@@ -19,6 +19,9 @@ func fakeHelper(t *testing.T) {
 		"drives\n\n\n":                      "0\nsda1 16000000000 COURIER\n",
 		"sync\nsda1\n\n":                    "0\n" + `{"took":12,"gave":3,"complete":true}`,
 		"hotspot-on\ntruck-8\nk3jd8sm2qp\n": "9\n" + `{"error":{"message":"no Wi-Fi interface is free"}}`,
+
+		"wifi\n" + `{"change":{"port":"eth0","address":"192.168.1.20"},"trial":true}` + "\n\n": "9\n" + `{"error":{"message":"give a prefix length"}}`,
+		"wifi\n" + `{"keep":true}` + "\n\n":                                                    "9\n" + `{"error":{"message":"undone already"}}`,
 	}
 	listener, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
 	rig.Must(t, err)
@@ -41,7 +44,8 @@ func fakeHelper(t *testing.T) {
 const showEquipment = `((real) => { window.fetch = async (url, how) => {
 	const response = await real(url, how);
 	if (url !== '/v1/this-node') return response;
-	return Response.json({ ...await response.json(), own_links: ['wlan0'], ports: ['usb-Example_LoRa_Board_0001-if00-port0'],
+	return Response.json({ ...await response.json(), own_links: ['wlan0'], storage: { encrypted: true, method: 'passphrase', request: 'AAAA' },
+		wifi: { links: 'linked', parent: 'truck-6', signal_dbm: -61, children: 2, ports: [{ name: 'eth0', addresses: [] }], undo_in_s: window.trial }, ports: ['usb-Example_LoRa_Board_0001-if00-port0'],
 		radios: [{ name: 'meshtastic', state: 'ready', neighbours: 4, port: 'ttyACM0' }], clock: { now: new Date(Date.now() - 200.5 * 864e5), state: 'unconfirmed' } });
 }; return true; })(window.fetch)`
 
@@ -70,6 +74,7 @@ func TestThisNodeOnAPhone(t *testing.T) {
 	p.Judge("node")
 	operateSilence(p)
 	operateEquipment(p)
+	operateWiFiAndStorage(p)
 
 	p.press("#panel-usb")
 	p.Shows("#usb-drive", "COURIER")
@@ -146,6 +151,37 @@ func operateEquipment(p desk) {
 	p.press("#hotspot-save")
 	p.Shows("dialog .error", "No Wi-Fi interface is free")
 	p.Judge("node-hotspot-change")
+	p.closeSheet()
+}
+
+func operateWiFiAndStorage(p desk) {
+	p.press("#panel-wifi")
+	p.Shows("dialog .facts", "truck-6, -61 dBm")
+	p.Judge("node-wifi")
+	p.press("#wifi-port-0")
+	p.fill("#wifi-address", "192.168.1.20")
+	p.fill("#panel-password", scenario.UserPassword)
+	p.press("#wifi-try")
+	p.Shows("dialog .error", "Give a prefix length")
+	p.Judge("node-wifi-port")
+	p.closeSheet()
+
+	rig.Eval[int](p.Screen, `window.trial = 170`)
+	p.press("#panel-wifi")
+	p.Shows("dialog .notice", "unless you keep it")
+	p.Judge("node-wifi-trial")
+	p.press("#wifi-keep")
+	p.Shows("dialog .error", "Undone already")
+	p.closeSheet()
+
+	p.press("#panel-storage", "#storage-set")
+	for id, text := range map[string]string{"current": "x", "passphrase": "maple orbit candle quilt", "again": "maple orbit candle quilt"} {
+		p.fill("#storage-"+id, text)
+	}
+	p.fill("#panel-password", scenario.UserPassword)
+	p.press("#storage-save")
+	p.Shows("dialog .error", "not encrypted")
+	p.Judge("node-storage")
 	p.closeSheet()
 }
 

@@ -31,6 +31,10 @@ type boxedNode struct {
 }
 
 func unbox(t *testing.T, name, address string) boxedNode {
+	return unboxWith(t, name, address, func(dir string) error { return os.Mkdir(dir, 0o750) })
+}
+
+func unboxWith(t *testing.T, name, address string, makeDir func(string) error) boxedNode {
 	must(t, ip("addr", "add", address+"/32", "dev", "lan0"))
 	t.Cleanup(func() { must(t, ip("addr", "del", address+"/32", "dev", "lan0")) })
 	n := boxedNode{scenario.NewRig(t).Alone(name, scenario.Binary(t), address, nil), t}
@@ -39,7 +43,7 @@ func unbox(t *testing.T, name, address string) boxedNode {
 		return cmd.Start()
 	}
 	settings := fmt.Sprintf("[gossip]\nlisten = %[1]q\n[mesh]\nlisten = [%[1]q]\n[page]\nlisten = [%[1]q]\nmdns = false\n[atak]\ninterval_s = 1\nlisten = %[1]q\nlisten_https = %[1]q\n[store]\nfree_floor_mb = 16\n", address)
-	must(t, errors.Join(os.Mkdir(n.Dir, 0o750), os.WriteFile(filepath.Join(n.Dir, "outrider.toml"), []byte(settings), 0o640)))
+	must(t, errors.Join(makeDir(n.Dir), os.WriteFile(filepath.Join(n.Dir, "outrider.toml"), []byte(settings), 0o640)))
 	redirect := exec.CommandContext(t.Context(), n.Bin, "--dir", n.Dir, "web", "redirect", address+":80")
 	must(t, redirect.Start())
 	t.Cleanup(func() { _ = redirect.Wait() })
