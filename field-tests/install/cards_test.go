@@ -188,7 +188,7 @@ func (c *card) awaitText(text string) {
 
 func (c *card) wifi() (state wire.NodeWiFi) {
 	c.Helper()
-	c.must(json.Unmarshal([]byte(c.run("read -r line </run/outrider-wifi/status || true; echo \"$line\"")), &state))
+	c.must(json.Unmarshal([]byte(c.run("cat /run/outrider-wifi/status")), &state))
 	return state
 }
 

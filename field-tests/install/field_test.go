@@ -55,7 +55,7 @@ func threeCards(t *testing.T, dir string) {
 			}
 			part.play(f)
 		})
-		if !passed && f.carol.token == "" {
+		if !passed && f.carol.node == "" {
 			return
 		}
 	}
@@ -146,16 +146,16 @@ func (f field) keepSilence() {
 	}
 	bob.request("POST", "messages", fmt.Sprintf(`{"to":%q,"text":"written in silence","precedence":"flash"}`, f.alice.user), nil)
 	bob.await("test $(iw dev wlap0 station dump | grep -c ^Station) = 1") // the phone
-	if got := f.alice.run(f.alice.curl("GET", "conversations", "")); strings.Contains(got, "in silence") {
-		f.Error("a message has left a silent node")
-	}
 
-	bob.run(bob.curl("POST", "this-node/silence", `{"for_s":45,"own_link":true,"wifi_off":true}`) + " --max-time 20 >/dev/null 2>&1 &")
+	bob.run(bob.curl("POST", "this-node/silence", `{"for_s":60,"own_link":true,"wifi_off":true}`) + " --max-time 20 >/dev/null 2>&1 &")
 	bob.await("nmcli radio wifi | grep disabled && ! iw dev wlap0 info | grep ssid")
 	before := f.air.Frames(bob.number)
 	bob.run("sleep 6") // longer than any interval between scans
 	if sent := f.air.Frames(bob.number) - before; sent > 0 {
 		f.Errorf("with Wi-Fi off the node has sent %d frames, want 0", sent)
+	}
+	if got := f.alice.run(f.alice.curl("GET", "conversations", "")); strings.Contains(got, "in silence") {
+		f.Error("a message has left a silent node")
 	}
 	bob.await("nmcli radio wifi | grep enabled && " + bob.curl("DELETE", "this-node/silence", ""))
 	f.alice.awaitText("written in silence")
@@ -196,7 +196,7 @@ func (f field) joinRouter() {
 	bob.flash(f.alice, "after leaving the garrison")
 
 	f.alice.await("! grep -E 'undo_in_s|fixed' /run/outrider-wifi/status && ! nmcli --terse connection | grep outrider-port")
-	f.carol.run("ip netns pids router | xargs kill")
+	f.carol.run("kill $(ip netns pids router)")
 }
 
 func (f field) loseTheFounder() {
@@ -218,6 +218,7 @@ func (f field) cutPower() {
 	powerOn(f.all()...)
 	for _, c := range f.all() {
 		c.connectPhone()
+		c.run(fmt.Sprint("date -s @", time.Now().Add(shelfTime).Unix())) // the phone shares the card's clock
 	}
 	f.carol.token = ""
 	f.carol.await(f.carol.curl("POST", "storage/unlock", fmt.Sprintf(`{"passphrase":%q}`, storagePassphrase)))
@@ -226,17 +227,18 @@ func (f field) cutPower() {
 	}
 	f.alice.awaitText("for the absent founder")
 	f.alice.flash(f.bob, "after the power cut")
-	f.carol.powerCut()
 }
 
+// addMeshAdapters leaves Bob out, whose second adapter would wait for the router.
 func (f field) addMeshAdapters() {
-	for _, c := range []*card{f.alice, f.bob} {
+	defer f.carol.powerCut()
+	for _, c := range []*card{f.alice, f.carol} {
 		_, err := f.air.AddRadio(c.number, true)
 		c.must(err)
 	}
 	f.alice.await("ip -4 -brief address show wlmesh0 | grep -oE '10\\.63\\.[0-9.]+'")
 	address := f.alice.run("cat /tmp/said")
-	f.bob.await("busybox ping -c 1 -W 2 " + address + " && iw dev wlmesh0 station dump | grep -E 'MFP:\\s+yes'")
+	f.carol.await("busybox ping -c 1 -W 2 " + address + " && iw dev wlmesh0 station dump | grep -E 'MFP:\\s+yes'")
 }
 
 // erase searches a disk that ignores discards, so only the encryption and the overwriting count.

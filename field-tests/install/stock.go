@@ -18,7 +18,7 @@ const stockDisk = pcTree + `
 mv "$ROOT/srv/packages" packages
 mkdir -p "$ROOT/boot/firmware" "$ROOT/var/lib/NetworkManager"
 put() { rm -f "$ROOT/$1"; printf "$2" >"$ROOT/$1"; } # the old file is a link into the cache
-put etc/fstab 'LABEL=root / ext4 defaults 0 0\nLABEL=BOOT /boot/firmware vfat defaults 0 0\n'
+put etc/fstab 'LABEL=root / ext4 defaults 0 0\nLABEL=BOOT /boot/firmware vfat defaults 0 0\ntmpfs /tmp tmpfs defaults 0 0\n'
 put etc/machine-id 'uninitialized\n'
 put etc/modules 'mac80211_hwsim\n'
 put etc/modprobe.d/air.conf 'options mac80211_hwsim radios=0\n'
