@@ -43,9 +43,9 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	setup.AddCommand(imagecmd.ImageCmd(a))
 	root.AddCommand(
 		admincmd.AdminCmd(a), admincmd.AdmitCmd(a), archivecmd.ArchiveCmd(a), cameracmd.CameraCmd(a), carrycmd.CarryCmd(a), nodecmd.ClockCmd(a), completionCmd(a), corecmd.CoreCmd(a), nodecmd.DestroyCmd(a),
-		exitCodesCmd(a), admincmd.FederationCmd(a), chatcmd.FormCmd(a), usercmd.LockCmd(a), usercmd.LogoutCmd(a), manCmd(a), mapcmd.MapCmd(a), mapcmd.ObjectCmd(a), chatcmd.ObligationCmd(a), openCmd(a),
+		exitCodesCmd(a), nodecmd.WiFiCmd(a), admincmd.FederationCmd(a), chatcmd.FormCmd(a), usercmd.LockCmd(a), usercmd.LogoutCmd(a), manCmd(a), mapcmd.MapCmd(a), mapcmd.ObjectCmd(a), chatcmd.ObligationCmd(a), openCmd(a),
 		chatcmd.PhotoCmd(a), radiocmd.RadioCmd(a), nodecmd.ReportCmd(a), backupcmd.RestoreCmd(a), admincmd.RevokeCmd(a), chatcmd.RoomCmd(a), chatcmd.SavedCmd(a), radiocmd.SilentCmd(a), simcmd.SimCmd(a), nodecmd.TopCmd(a),
-		nodecmd.HotspotCmd(a), nodecmd.WiFiCmd(a), setup, versionCmd(a), usercmd.WhoamiCmd(a),
+		nodecmd.HotspotCmd(a), setup, versionCmd(a), usercmd.WhoamiCmd(a),
 	)
 	root.AddCommand(storagecmd.StorageCmd(a))
 	root.AddCommand(formerCommands(a)...)
