@@ -157,7 +157,8 @@ func (f field) keepSilence() {
 	if got := f.alice.run(f.alice.curl("GET", "conversations", "")); strings.Contains(got, "in silence") {
 		f.Error("a message has left a silent node")
 	}
-	bob.await("nmcli radio wifi | grep enabled && " + bob.curl("DELETE", "this-node/silence", ""))
+	// The phone's radio is on the card's kernel, and was switched off with the others.
+	bob.await("nmcli radio wifi | grep enabled && ip -n phone link set radio up && " + bob.curl("DELETE", "this-node/silence", ""))
 	f.alice.awaitText("written in silence")
 }
 
