@@ -23,6 +23,7 @@ const shelfTime = 200 * 24 * time.Hour
 // A card is a PC that has booted a copy of the image, with a phone on its hotspot.
 type card struct {
 	socket
+	board  install.Board
 	air    *install.Air
 	number int
 	dir    string
@@ -34,10 +35,10 @@ type card struct {
 	token               string
 }
 
-func newCard(ctx context.Context, t *testing.T, image string, air *install.Air, number int, user string) *card {
+func newCard(ctx context.Context, t *testing.T, board install.Board, image string, air *install.Air, number int, user string) *card {
 	dir := t.TempDir()
 	output(t, dir, nil, "cp", "--sparse=always", image, "disk")
-	c := &card{socket: socket{T: t, ctx: ctx, image: filepath.Join(dir, "drive")}, air: air, number: number, dir: dir, user: user}
+	c := &card{socket: socket{T: t, ctx: ctx, image: filepath.Join(dir, "drive")}, board: board, air: air, number: number, dir: dir, user: user}
 	t.Cleanup(c.powerCut)
 	return c
 }
@@ -48,7 +49,7 @@ func powerOn(cards ...*card) {
 	for _, c := range cards {
 		go func() {
 			var err error
-			c.pc, err = install.BootCard(c.ctx, c.dir, c.air, c.number, c.cable)
+			c.pc, err = install.BootCard(c.ctx, c.board, c.dir, c.air, c.number, c.cable)
 			booted <- err
 		}()
 	}
@@ -162,6 +163,12 @@ func (c *card) setUp(fields string) {
 	var result struct{ Node string }
 	c.request("POST", "setup", withPassword(fmt.Sprintf(`"code":%q,%s`, c.code, fields)), &result)
 	c.node = result.Node
+}
+
+func (c *card) foundNetwork() {
+	c.Helper()
+	c.setUp(fmt.Sprintf(`"action":"create","network":%q,"name":%q,"admin_password":%q`, networkName, c.user, adminPassword))
+	c.logIn()
 }
 
 // logIn waits for the node, and after a join for its first contact.

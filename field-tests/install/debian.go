@@ -110,28 +110,28 @@ func Prepare(ctx context.Context) error {
 // Package builds the program from the working tree with the given version, and packs it into a
 // .deb as `make release` does. It returns the package's path.
 func Package(ctx context.Context, dir, version string) (string, error) {
-	return pack(ctx, dir, version, "")
+	arch, err := exec.CommandContext(ctx, "dpkg", "--print-architecture").Output()
+	if err != nil {
+		return "", fmt.Errorf("install: which architecture is this: %w", err)
+	}
+	return pack(ctx, dir, version, strings.TrimSpace(string(arch)), "")
 }
 
-// CheapPackage is Package with a test build's cheap password hashing. Under emulation, one hash of a
-// release takes half a minute.
-func CheapPackage(ctx context.Context, dir, version string) (string, error) {
-	return pack(ctx, dir, version, " -X outrider/mesh/identity/kdf.testBuild=1")
+// CheapPackage is Package for amd64 or arm64, with a test build's cheap password hashing. Under
+// emulation, one hash of a release takes half a minute.
+func CheapPackage(ctx context.Context, dir, version, arch string) (string, error) {
+	return pack(ctx, dir, version, arch, " -X outrider/mesh/identity/kdf.testBuild=1", "GOARCH="+arch)
 }
 
-func pack(ctx context.Context, dir, version, linkerFlags string) (string, error) {
+func pack(ctx context.Context, dir, version, arch, linkerFlags string, buildEnv ...string) (string, error) {
 	top, err := scenario.Root()
 	if err != nil {
 		return "", err
 	}
 	bin, deb := filepath.Join(dir, "outrider-"+version), filepath.Join(dir, "outrider_"+version+".deb")
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -buildid= -X main.version="+version+linkerFlags, "-o", bin, "./node/outrider")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	arch, err := exec.CommandContext(ctx, "dpkg", "--print-architecture").Output()
-	if err != nil {
-		return "", fmt.Errorf("install: which architecture is this: %w", err)
-	}
-	pack := exec.CommandContext(ctx, "bash", ".ci/deb", strings.TrimSpace(string(arch)), bin, deb)
+	build.Env = slices.Concat(os.Environ(), []string{"CGO_ENABLED=0"}, buildEnv)
+	pack := exec.CommandContext(ctx, "bash", ".ci/deb", arch, bin, deb)
 	pack.Env = append(os.Environ(), "VERSION="+version, "TOOL="+bin)
 	for _, cmd := range []*exec.Cmd{build, pack} {
 		cmd.Dir = top

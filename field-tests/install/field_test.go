@@ -38,7 +38,8 @@ func threeCards(t *testing.T, dir string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 9*limit)
 	defer cancel()
 	image, air := filepath.Join(dir, "node.img"), new(install.Air)
-	f := field{t, air, newCard(ctx, t, image, air, 1, "alicezq"), newCard(ctx, t, image, air, 2, "bobzq"), newCard(ctx, t, image, air, 3, "carolzq")}
+	blank := func(number int, user string) *card { return newCard(ctx, t, install.X86, image, air, number, user) }
+	f := field{t, air, blank(1, "alicezq"), blank(2, "bobzq"), blank(3, "carolzq")}
 	for _, part := range []struct {
 		name string
 		play func(field)
@@ -101,8 +102,7 @@ func (f field) admin(command string) string {
 // setUp leaves a chain with Alice in the middle. Only Carol's card gets a storage passphrase.
 func (f field) setUp() {
 	f.setRange(f.bob, f.carol, false)
-	f.alice.setUp(fmt.Sprintf(`"action":"create","network":%q,"name":%q,"admin_password":%q`, networkName, f.alice.user, adminPassword))
-	f.alice.logIn()
+	f.alice.foundNetwork()
 	for c, passphrase := range map[*card]string{f.bob: "", f.carol: storagePassphrase} {
 		var invitation struct{ Link, Password string }
 		f.alice.must(json.Unmarshal([]byte(f.admin("user add "+c.user)), &invitation))

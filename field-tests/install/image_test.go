@@ -3,6 +3,8 @@
 package install_test
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,14 +22,20 @@ func shell(t *testing.T, dir, script string) string {
 	return strings.TrimSpace(output(t, dir, nil, "sh", "-ec", script))
 }
 
-func TestImage(t *testing.T) {
+// stockAndRelease returns a folder with what makeImage needs.
+func stockAndRelease(t *testing.T, board install.Board) string {
 	dir := t.TempDir()
-	if err := install.Stock(t.Context(), dir); err != nil {
+	if err := install.Stock(t.Context(), board, dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := install.CheapPackage(t.Context(), filepath.Join(dir, "release"), "1.0.0"); err != nil {
+	if _, err := install.CheapPackage(t.Context(), filepath.Join(dir, "release"), "1.0.0", board.Arch); err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+func TestImage(t *testing.T) {
+	dir := stockAndRelease(t, install.X86)
 	before := shell(t, dir, "cksum stock.img")
 	t.Log(shell(t, dir, makeImage+"--grow 1024 stock.img node.img"))
 	if got := shell(t, dir, "cksum stock.img"); got != before {
@@ -37,6 +45,33 @@ func TestImage(t *testing.T) {
 	if t.Run("contents", func(t *testing.T) { imageContents(t, dir) }) {
 		t.Run("boot", func(t *testing.T) { threeCards(t, dir) })
 	}
+}
+
+// The image is made as for a Raspberry Pi: by the PC's program, with the arm64 package.
+func TestARMImage(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 4*limit)
+	defer cancel()
+	dir := stockAndRelease(t, install.ARM)
+	shell(t, dir, "mv release/*.deb packages") // the next package has the same name
+	if _, err := install.CheapPackage(ctx, filepath.Join(dir, "release"), "1.0.0", install.X86.Arch); err != nil {
+		t.Fatal(err)
+	}
+	t.Log(shell(t, dir, makeImage+"--grow 1024 stock.img node.img"))
+	imageContents(t, dir)
+
+	alice := newCard(ctx, t, install.ARM, filepath.Join(dir, "node.img"), new(install.Air), 1, "alice")
+	powerOn(alice)
+	alice.run("test $(uname -m) = aarch64")
+	alice.readLabel()
+	alice.connectPhone()
+	alice.fetchCA()
+	alice.foundNetwork()
+	alice.run("test -s /var/lib/outrider/encrypted/storage-key")
+	alice.run(fmt.Sprintf("printf '%s\\n%s\\n' | outrider user add bob --here --admin-password-file - --password-file -", adminPassword, userPassword))
+	bob := *alice
+	bob.user = "bob"
+	bob.logIn()
+	alice.flash(&bob, "from an ARM board")
 }
 
 func imageContents(t *testing.T, dir string) {

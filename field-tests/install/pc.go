@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -32,12 +33,11 @@ type PC struct {
 	answers     *json.Decoder
 }
 
-var pcPackages = []string{"systemd", "systemd-sysv", "udev", "linux-image-amd64", "fdisk", "dosfstools", "exfatprogs", "ntfs-3g",
-	"iproute2", "iw", "busybox", "curl"}
-
 // pcRoot returns the cached root file system of a PC. It is kept small, because QEMU may have
 // to emulate the processor. The hotspot's packages lie in /srv/packages, not installed.
-func pcRoot(ctx context.Context) (string, error) {
+func pcRoot(ctx context.Context, b Board) (string, error) {
+	packages := []string{"systemd", "systemd-sysv", "udev", "linux-image-" + b.Arch, "fdisk", "dosfstools", "exfatprogs", "ntfs-3g",
+		"iproute2", "iw", "busybox", "curl"}
 	options := []string{
 		`--essential-hook=cd "$1/etc" && mkdir -p initramfs-tools/conf.d && printf 'MODULES=list\nBUSYBOX=n\nCOMPRESS=gzip\nRESUME=none\n' >initramfs-tools/conf.d/small`,
 		`--essential-hook=cd "$1/usr/share" && mkdir -p initramfs-tools/modules.d && printf 'virtio_pci\nvirtio_blk\next4\n' >initramfs-tools/modules.d/disk`,
@@ -47,19 +47,26 @@ func pcRoot(ctx context.Context) (string, error) {
 	for _, unused := range []string{"sound", "drivers/gpu", "drivers/media", "drivers/infiniband", "drivers/net/ethernet"} {
 		options = append(options, "--dpkgopt=path-exclude=*/modules/*/kernel/"+unused+"/*")
 	}
-	return makeRoot(ctx, pcPackages, options...)
+	if b.Arch != runtime.GOARCH {
+		options = append(options, "--architectures="+b.Arch)
+	}
+	return makeRoot(ctx, packages, options...)
 }
 
-// PreparePC makes the root file system of a PC, as Prepare does that of a Machine.
+// PreparePC makes the root file system of each board, as Prepare does that of a Machine.
 func PreparePC(ctx context.Context) error {
-	if runtime.GOARCH != "amd64" {
+	if runtime.GOARCH != X86.Arch {
 		return errors.New("install: a PC is made of this machine's packages: run the test on amd64")
 	}
-	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
-		return errors.New("install: there is nothing to emulate a PC with: apt-get install qemu-system-x86")
+	for _, b := range []Board{X86, ARM} {
+		if _, err := exec.LookPath(b.qemu); err != nil {
+			return fmt.Errorf("install: there is no %s: run sh .ci/setup images", b.qemu)
+		}
+		if _, err := pcRoot(ctx, b); err != nil {
+			return err
+		}
 	}
-	_, err := pcRoot(ctx)
-	return err
+	return nil
 }
 
 // pcTree is the script that copies the root file system to ROOT, and adds a root shell on a
@@ -83,16 +90,16 @@ mkfs.ext4 -q -d "$ROOT" disk 3G`
 
 // BootPC boots a PC whose disk image is in dir and contains deb as /srv/outrider.deb.
 func BootPC(ctx context.Context, dir, deb string) (*PC, error) {
-	if err := makeDisk(ctx, dir, pcDisk, "DEB="+deb); err != nil {
+	if err := makeDisk(ctx, X86, dir, pcDisk, "DEB="+deb); err != nil {
 		return nil, err
 	}
-	return bootDisk(ctx, dir, "/dev/vda", nil)
+	return bootDisk(ctx, X86, dir, "/dev/vda", nil)
 }
 
 // BootCard boots the file "disk" in dir, an image made from [Stock]. QEMU loads the kernel itself. The
 // PC has one radio on air, where number identifies it. Its Ethernet port leads to cable, one end of
 // a socket pair, and nowhere else. Without a cable it has no port.
-func BootCard(ctx context.Context, dir string, air *Air, number int, cable *os.File) (*PC, error) {
+func BootCard(ctx context.Context, b Board, dir string, air *Air, number int, cable *os.File) (*PC, error) {
 	listener, err := net.Listen("unix", filepath.Join(dir, "air"))
 	if err != nil {
 		return nil, err
@@ -103,7 +110,7 @@ func BootCard(ctx context.Context, dir string, air *Air, number int, cable *os.F
 			air.serve(number, conn)
 		}
 	}()
-	return bootDisk(ctx, dir, "/dev/vda2", cable, "-rtc", "base=2020-01-01", // as without a clock battery
+	return bootDisk(ctx, b, dir, "/dev/vda2", cable, "-rtc", "base=2020-01-01", // as without a clock battery
 		"-chardev", "socket,id=air,path=air", "-device", "virtserialport,chardev=air,name=air")
 }
 
@@ -111,19 +118,19 @@ func BootCard(ctx context.Context, dir string, air *Air, number int, cable *os.F
 // translate the shared libraries again for every process.
 const emulated = "norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 nowatchdog"
 
-func bootDisk(ctx context.Context, dir, rootDevice string, cable *os.File, options ...string) (_ *PC, err error) {
-	lower, err := pcRoot(ctx)
+func bootDisk(ctx context.Context, b Board, dir, rootDevice string, cable *os.File, options ...string) (_ *PC, err error) {
+	lower, err := pcRoot(ctx, b)
 	if err != nil {
 		return nil, err
 	}
 	p := &PC{dir: dir}
-	p.qemu = exec.CommandContext(ctx, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35,sata=off,smbus=off", "-m", "1024",
+	p.qemu = exec.CommandContext(ctx, b.qemu, "-nodefaults", "-display", "none", "-m", "1024",
 		"-kernel", filepath.Join(lower, "vmlinuz"), "-initrd", filepath.Join(lower, "initrd.img"),
-		"-append", "root="+rootDevice+" rw console=ttyS0 quiet systemd.wants=shell.service systemd.wants=air.service "+emulated,
+		"-append", "root="+rootDevice+" rw console="+b.console+" quiet systemd.wants=shell.service systemd.wants=air.service "+emulated,
 		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
 		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
 		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")
-	p.qemu.Args = append(p.qemu.Args, options...)
+	p.qemu.Args = slices.Concat(p.qemu.Args, b.machine, options)
 	if cable != nil {
 		mac := fmt.Sprintf("52:54:00:%02x:%02x:%02x", rand.N(256), rand.N(256), rand.N(256))
 		p.qemu.ExtraFiles = []*os.File{cable}

@@ -53,13 +53,13 @@ mkfs.ext4 -qF -b 4096 -L root -E offset=$((33 << 20)),nodiscard -d "$ROOT" stock
 
 // Stock writes stock.img to dir, a Debian disk image without Outrider. The folder "packages"
 // beside it gets the packages that the image lacks for a hotspot.
-func Stock(ctx context.Context, dir string) error {
-	return makeDisk(ctx, dir, stockDisk, "RELAY="+airRelay)
+func Stock(ctx context.Context, b Board, dir string) error {
+	return makeDisk(ctx, b, dir, stockDisk, "RELAY="+airRelay)
 }
 
 // makeDisk runs a script that begins with pcTree, in dir.
-func makeDisk(ctx context.Context, dir, script string, env ...string) error {
-	lower, err := pcRoot(ctx)
+func makeDisk(ctx context.Context, b Board, dir, script string, env ...string) error {
+	lower, err := pcRoot(ctx, b)
 	if err != nil {
 		return err
 	}
