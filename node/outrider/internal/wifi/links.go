@@ -43,7 +43,7 @@ type links struct {
 func (l *links) step(ctx context.Context, station *supplicant.Conn, iface string, h hotspot.Hotspot, keys [][32]byte) error {
 	address, err := netip.ParseAddr(h.Address)
 	if err != nil || !address.Is4() || address.As4()[3] != 1 {
-		return errors.New("links need a hotspot address that ends in .1: see `outrider hotspot on --address`")
+		return errors.New("links need a hotspot address that ends in .1: choose another, as in `outrider hotspot on --address 10.77.9.1`")
 	}
 	if l.tree == nil || h != l.hotspot {
 		l.tree, l.hotspot, l.element = tree.New([3]byte(address.AsSlice()), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))), h, nil

@@ -42,7 +42,7 @@ func (s *service) state() wire.NodeWiFi {
 		out.Problems = append(out.Problems, "the Wi-Fi network is not in range on 2.4 GHz")
 	}
 	if l.sameSubnet {
-		out.Problems = append(out.Problems, "a node in range has the same hotspot address, so the two cannot link: see `outrider hotspot on --address`")
+		out.Problems = append(out.Problems, "a node in range has the same hotspot address, so the two cannot link: choose another, as in `outrider hotspot on --address 10.77.9.1`")
 	}
 	return out
 }
