@@ -126,7 +126,7 @@ func TestAttacks(t *testing.T) {
 // of one hold in the other for nobody, though every issuer's name matches.
 func TestWrongNetwork(t *testing.T) {
 	n := newNetwork(t, "eagle")
-	twin, err := createRoot("eagle", PresetLean, epoch, n.key, func(msg []byte) ([]byte, error) { return n.key.pq.Sign(nil, msg, nil) })
+	twin, err := createRoot("eagle", PresetLean, epoch, false, n.key, func(msg []byte) ([]byte, error) { return n.key.pq.Sign(nil, msg, nil) })
 	if err != nil {
 		t.Fatal(err)
 	}

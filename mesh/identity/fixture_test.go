@@ -69,7 +69,7 @@ func newNetwork(t testing.TB, word string) *network {
 		t.Fatal(err)
 	}
 	n.key = key
-	n.root = must2[*RootRecord](t)(createRoot(word, PresetStandard, epoch, key, func(msg []byte) ([]byte, error) {
+	n.root = must2[*RootRecord](t)(createRoot(word, PresetStandard, epoch, false, key, func(msg []byte) ([]byte, error) {
 		return key.pq.SignDeterministic(msg, nil)
 	}))
 	n.issueAll(t)

@@ -219,6 +219,10 @@ const (
 	LabelGatewayShare Label = "gateway-share" // SHA-256 prefix of a gateway and a tag
 )
 
+// DomainVisit is for the one-time key to which a visitor's password is sent, by the user's own
+// node (node/internal/identity/linking).
+const DomainVisit Domain = "visit-key"
+
 // The notes by which nodes tell each other the time (node/internal/transport/nettime).
 const (
 	DomainTime Domain = "time-note" // by a node

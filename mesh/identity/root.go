@@ -82,6 +82,8 @@ type RootRecord struct {
 	key     PublicKey
 	id      NetworkID
 	raw     []byte
+
+	plainPhones bool
 }
 
 // rootWire is the record: the body as a byte string, and two signatures of
@@ -101,6 +103,8 @@ type rootBody struct {
 	Created uint32 `cbor:"5,keyasint"`
 	Ed25519 []byte `cbor:"6,keyasint"`
 	MLDSA   []byte `cbor:"7,keyasint"`
+
+	PlainPhones bool `cbor:"32,keyasint,omitempty"`
 }
 
 // A RootKey signs root records and admin certificates. Both of its keys come
@@ -167,13 +171,13 @@ func CreateRoot(name string, preset Preset, created time.Time) (*RootRecord, Roo
 	if err != nil {
 		return nil, RootKey{}, err
 	}
-	r, err := createRoot(name, preset, created, key, func(msg []byte) ([]byte, error) {
+	r, err := createRoot(name, preset, created, preset == PresetStandard, key, func(msg []byte) ([]byte, error) {
 		return key.pq.Sign(nil, msg, nil) // hedged: fresh randomness in every signature
 	})
 	return r, key, err
 }
 
-func createRoot(name string, preset Preset, created time.Time, key RootKey, pqSign func([]byte) ([]byte, error)) (*RootRecord, error) {
+func createRoot(name string, preset Preset, created time.Time, plainPhones bool, key RootKey, pqSign func([]byte) ([]byte, error)) (*RootRecord, error) {
 	if err := CheckNetworkName(name); err != nil {
 		return nil, err
 	}
@@ -184,7 +188,7 @@ func createRoot(name string, preset Preset, created time.Time, key RootKey, pqSi
 	pub := key.ed.Public()
 	body, err := Marshal(rootBody{
 		Version: rootVersion, Suite: Suite1, Name: name, Preset: preset, Created: at,
-		Ed25519: pub[:], MLDSA: key.pq.PublicKey().Bytes(),
+		Ed25519: pub[:], MLDSA: key.pq.PublicKey().Bytes(), PlainPhones: plainPhones,
 	})
 	if err != nil {
 		return nil, err
@@ -236,7 +240,7 @@ func parseRoot(raw []byte) (*RootRecord, error) {
 	}
 	return &RootRecord{
 		name: b.Name, preset: b.Preset, created: fromMinutes(b.Created), key: key,
-		id: sha256.Sum256(raw), raw: bytes.Clone(raw),
+		id: sha256.Sum256(raw), raw: bytes.Clone(raw), plainPhones: b.PlainPhones,
 	}, nil
 }
 
@@ -272,6 +276,10 @@ func (r *RootRecord) Raw() []byte { return r.raw }
 
 // Name returns the network's name.
 func (r *RootRecord) Name() string { return r.name }
+
+// PlainPhones reports whether phones store messages without a passphrase unless a policy says
+// otherwise. It is false for networks of releases 1 to 4, and for presets other than the standard.
+func (r *RootRecord) PlainPhones() bool { return r.plainPhones }
 
 // Preset returns the network's preset.
 func (r *RootRecord) Preset() Preset { return r.preset }

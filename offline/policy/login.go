@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"outrider/mesh/identity"
 )
 
 const (
@@ -35,6 +37,14 @@ func (s State) Network() Switches {
 // Hardened reports whether the stricter rules for credentials apply: they expire, a new
 // password ends them all, and tokens have fewer powers.
 func (s State) Hardened() bool { return s.Network().Hardened }
+
+// PlainPhones reports whether phones may store messages without a passphrase.
+func (s State) PlainPhones(root *identity.RootRecord) bool {
+	if option := s.Network().OfflinePlain; option != "" {
+		return option == On && root.Preset() == identity.PresetStandard
+	}
+	return root.PlainPhones() && !s.Lost
+}
 
 // SecureURL reports whether an address is HTTPS, or HTTP that stays on this machine.
 func SecureURL(u *url.URL) bool {

@@ -109,7 +109,7 @@ func many(n int) (out []identity.UserID) {
 
 // A later version's switch is noticed, and what is known is enforced.
 func TestP05LaterVersion(t *testing.T) {
-	raw, err := identity.Marshal(map[uint64]any{2: map[uint64]any{1: true, 7: true}, 99: "x"})
+	raw, err := identity.Marshal(map[uint64]any{2: map[uint64]any{1: true, 99: true}, 99: "x"})
 	if err != nil {
 		t.Fatal(err)
 	}

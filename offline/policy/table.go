@@ -88,6 +88,9 @@ type Switches struct {
 	Hardened    bool   // see State.Hardened
 	ReleaseKey  string // the minisign public key that must have signed the binaries of an update
 
+	OfflinePlain string // On, Off or empty; see State.PlainPhones
+	Visits       bool   // users may log in at any node, which then sees their password
+
 	ArchiveAbsent string // see State.RefusesWithoutArchive
 }
 
@@ -109,7 +112,7 @@ type Switch struct {
 	// field is empty, changes are described with Says.
 	may string
 	// key is the option's key in the map of switches of an encoded policy. It is 0 for an
-	// option that has a top-level key there.
+	// option that has a top-level key there. It is also a bit of edit.Fields, so it is at most 60.
 	key uint64
 	// lost is the option's value while a node's policies are damaged. Empty means the default.
 	lost  string
@@ -211,11 +214,15 @@ var Table = []Switch{
 	{Name: "may-operate", key: 38, Privileged: true, field: allows(func(c *Config) *bool { return &c.Switches.MayOperate }),
 		Help: "on or off: members may run their node from the web app: silence, clock, radios, hotspot, backup", Says: "members may operate their node", may: "operate their node from the web app"},
 	{Name: "watch", key: 56, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoWatch }),
-		Help: "on or off: in watch mode, alerts, push-to-talk and position go on while the web app is locked", Says: "a watch ends when the web app locks", may: "stay on watch while the web app is locked"},
+		Help: "on or off: alerts, SOS and position go on while the web app is locked; in watch mode also push-to-talk", Says: "a watch ends when the web app locks", may: "stay on watch while the web app is locked"},
 	{Name: "remember-browsers", key: 57, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoRememberBrowsers }),
 		Help: "on or off: members can keep a browser logged in across restarts of the node", Says: "no browser is remembered", may: "stay logged in across a restart"},
 	{Name: "offline-chats", key: 58, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoOfflineChats }),
-		Help: "on or off: a remembered browser keeps an encrypted copy of recent chats", Says: "browsers keep no chats", may: "read chats without their node"},
+		Help: "on or off: members' phones store recent chats and the map", Says: "browsers keep no chats", may: "read chats without their node"},
+	{Name: "offline-plain", key: 7, NetworkWide: true, field: eitherOrAuto(On, Off, func(c *Config) *string { return &c.Switches.OfflinePlain }),
+		Help: "on, off or auto: phones store them without a passphrase; needs the preset standard; auto is off for networks of release 4 or earlier (group default only)", Says: "storing chats without a passphrase is %s"},
+	{Name: "visits", key: 8, NetworkWide: true, Privileged: true, field: allows(func(c *Config) *bool { return &c.Switches.Visits }),
+		Help: "on or off: members can log in at any node, which then sees their password (group default only)", Says: "members can log in at any node, which then SEES THEIR PASSWORD"},
 	{Name: "phone-apps", key: 59, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPhoneApps }),
 		Help: "on or off: members can connect ntfy, OwnTracks and Traccar Client", Says: "phone apps are off", may: "use phone apps"},
 	{Name: "compact", key: 60, field: eitherOrAuto(On, Off, func(c *Config) *string { return &c.Switches.Compact }),

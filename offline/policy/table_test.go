@@ -41,6 +41,7 @@ var examples = map[string][3]string{
 	"max-lifetime":  {"90m", "3d", "90m"},
 	"keep-days":     {"90", "30", "30"},
 	"compact":       {"on", "off", "off"},
+	"offline-plain": {"on", "off", "off"},
 	"tag":           {"green:UNCLASSIFIED", "red:SECRET", "red:SECRET"},
 	"quick-answer":  {"Wilco\nNegative", "Say again\nWilco", "Wilco\nNegative\nSay again"},
 
@@ -67,7 +68,7 @@ func TestEverySwitchIsSignedReadAndJudged(t *testing.T) {
 		if other := map[string]string{On: Off, Off: On}[s.Default()]; s.Kind() == OnOff {
 			values, ok = [3]string{other, s.Default(), other}, true
 		}
-		if s.Name == "bots-read" { // it allows more
+		if s.Name == "bots-read" || s.Name == "visits" { // it allows more
 			values[2] = Off
 		}
 		if !ok || keys[s.key] {
