@@ -59,6 +59,9 @@ type Bus struct {
 	changed    bool // Bus.settle has changes to apply
 	callDial   bool // call Config.Dial after unlocking
 	callLost   bool // call Config.Lost after unlocking
+
+	calledPrefix [4]byte // see OnForeignTopic
+	called       func(Topic)
 }
 
 // New returns a bus that has no links yet.
@@ -161,6 +164,7 @@ func (b *Bus) settle(now hop.Time) {
 		b.holdLinks()
 	}
 	for t := range topics {
+		b.reportIfCalled(t)
 		for _, m := range b.members[t] {
 			m.updateReach()
 		}

@@ -48,3 +48,17 @@ func (b *Bus) ownTopics() []Topic {
 	slices.SortFunc(all, compareTopics)
 	return slices.Compact(all)
 }
+
+// OnForeignTopic has f called, in a goroutine of its own, when another node joins a topic that begins
+// with prefix and that this node has not joined. So a node can be called without a standing subscription.
+func (b *Bus) OnForeignTopic(prefix [4]byte, f func(Topic)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.calledPrefix, b.called = prefix, f
+}
+
+func (b *Bus) reportIfCalled(t Topic) {
+	if b.called != nil && [4]byte(t[:]) == b.calledPrefix && b.table.in[t] != nil && b.members[t] == nil {
+		go b.called(t)
+	}
+}
