@@ -85,6 +85,8 @@ func (n *member) newLinking() *linking.Service {
 	return linking.New(linking.Deps{
 		Bus: n.bus, Home: n.home, Roster: n.roster, Chat: n.chat, TAK: n.bridge, Member: n.hosted.IsMember,
 		Lock: n.unlocks.Shut, Published: n.control.PublishSoon, Now: n.clock.Now, Log: n.log,
+		Tokens: n.tokens, Visits: func() bool { return n.guard.Network().Visits }, MayTry: n.guard.MayTry, Hold: n.unlocks.Hold,
+		EndVisit: n.guard.EndVisit, ConfirmedTime: n.tokens.ConfirmedTime,
 	})
 }
 

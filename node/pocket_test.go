@@ -24,10 +24,12 @@ func (b *botNode) phone(cookie string) *apiClient {
 	return &apiClient{b.server.Handler(), httpd.Anonymous, http.Header{"Content-Type": {"application/json"}, "X-Outrider": {"1"}, "Origin": {"https://localhost"}, "Cookie": {cookie}}}
 }
 
-func (b *botNode) rememberedCookie() string {
+func (b *botNode) rememberedCookie() string { return b.remembered(false) }
+
+func (b *botNode) remembered(phone bool) string {
 	c := b.phone("").must(b.t, "POST /v1/session", wire.Login{User: "Echo", Password: alicePassword}, nil).Result().Cookies()[0]
 	cookie := c.Name + "=" + c.Value
-	b.phone(cookie).must(b.t, "POST /v1/session/remember", wire.Password{Password: alicePassword}, nil)
+	b.phone(cookie).must(b.t, "POST /v1/session/remember", wire.Remember{Password: alicePassword, Phone: phone}, nil)
 	return cookie
 }
 
@@ -94,20 +96,53 @@ func TestLockedWatchReachesNoContent(t *testing.T) {
 		c.must(t, "PUT /v1/watch", nil, &w)
 		return w.Locked && len(w.Alerts) == 1 && w.Alerts[0].Kind == "FLASH"
 	})
-	var open []string
+	if open := b.routesOpenTo(c, "DELETE /v1/watch"); !slices.Equal(open, []string{"GET /v1/rooms/{in}/net", "GET /v1/watch", "PUT /v1/locations/live/position", "PUT /v1/watch", "PUT /v1/watch/emergency/{id}"}) {
+		t.Errorf("a locked page reaches %q", open)
+	}
+	b.setOptions(map[string]string{"watch": "off"})
+	wait.Until(t, "the watch to end", func() bool { return errorCode(c.call("PUT /v1/watch", nil)) == "page_locked" })
+}
+
+// routesOpenTo tries all routes that need a session, but the one that would end it.
+func (b *botNode) routesOpenTo(c *apiClient, but string) (open []string) {
 	for _, route := range b.server.Routes() {
-		if route.Audience.Has(httpd.Anonymous) || route.Pattern == "DELETE /v1/watch" {
+		if route.Audience.Has(httpd.Anonymous) || route.Pattern == but {
 			continue
 		}
 		if w := c.call(route.Pattern, nil); w.Code != http.StatusUnauthorized && errorCode(w) != "operator_only" {
 			open = append(open, route.Pattern)
 		}
 	}
-	if slices.Sort(open); !slices.Equal(open, []string{"GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position", "PUT /v1/watch", "PUT /v1/watch/emergency/{id}"}) {
-		t.Errorf("a locked page reaches %q", open)
+	slices.Sort(open)
+	return open
+}
+
+func TestALockedPhoneReachesNeitherContentNorSpeech(t *testing.T) {
+	t.Parallel()
+	b := newBotNode(t)
+	cookie, signedOut := b.remembered(true), b.remembered(true)
+	b.phone(cookie).must(t, "POST /v1/session/lock", nil, nil)
+	b.phone(signedOut).must(t, "POST /v1/session/lock", nil, nil)
+	b.owner().must(t, "DELETE /v1/session", nil, nil) // a logout at a desk ends other locked pages
+	b.restart()
+	b.tell("flash")
+	c := b.phone(cookie)
+	wait.Until(t, "the alert", func() bool {
+		var w wire.Watch
+		c.must(t, "GET /v1/watch", nil, &w)
+		return w.Locked && len(w.Alerts) == 1 && w.Alerts[0].Kind == "FLASH"
+	})
+	if open := b.routesOpenTo(c, "DELETE /v1/session"); !slices.Equal(open, []string{"GET /v1/watch", "PUT /v1/locations/live/position", "PUT /v1/watch/emergency/{id}"}) {
+		t.Errorf("a locked phone reaches %q", open)
 	}
 	b.setOptions(map[string]string{"watch": "off"})
-	wait.Until(t, "the watch to end", func() bool { return errorCode(c.call("PUT /v1/watch", nil)) == "page_locked" })
+	wait.Until(t, "the alerts to end", func() bool { return errorCode(c.call("GET /v1/watch", nil)) == "page_locked" })
+	c.must(t, "DELETE /v1/session", nil, nil)
+	c.wants(t, "no_session", "GET /v1/session", nil)
+
+	b.phone(signedOut).wants(t, "page_locked", "GET /v1/session", nil)
+	b.owner().must(t, "DELETE /v1/credentials", nil, nil)
+	b.phone(signedOut).wants(t, "no_session", "GET /v1/session", nil) // which erases the phone's store
 }
 
 // objects returns the map of a client by id.

@@ -93,7 +93,9 @@ var proofs = map[string]struct {
 
 	"watch":             {list: []proof{{"own", "api", "node TestLockedWatchReachesNoContent"}}, oneEnd: ownLogin},
 	"remember-browsers": {list: []proof{{"own", "api", "node TestWhatEndsARememberedBrowser"}}, oneEnd: ownLogin},
-	"offline-chats":     {list: []proof{{"own", "page", "field-tests/browser/keep TestRecentChatsAreReadableOffline"}}, oneEnd: "it rules what the user keeps"},
+	"offline-chats":     {list: []proof{{"own", "page", "field-tests/browser/keep TestWhatErasesThePhonesStore"}}, oneEnd: "it rules what the user keeps"},
+	"offline-plain":     {list: []proof{{"own", "page", "field-tests/browser/keep TestWhatErasesThePhonesStore"}}, oneEnd: "it rules what the user keeps"},
+	"visits":            {list: []proof{{"own", "api", "node TestAVisitorGetsADeviceThatExpiresAndNoKey"}}, oneEnd: ownLogin},
 	"confirm-within":    {list: []proof{{"own", "api", "node TestObligationsLastUntilSettled"}}, oneEnd: shownOnly},
 	"phone-apps":        {list: []proof{{"own", "api", "node TestPhoneAppTokensAreNarrowAndRevocable"}}, oneEnd: ownLogin},
 

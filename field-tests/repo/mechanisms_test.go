@@ -71,7 +71,9 @@ var mechanisms = []mechanism{{
 		"node/chat/":            "the implementation",
 		"node/home/":            "stores the keys",
 		"node/admin/devices.go": "reads the keystore again during a login that has passed the check",
-		"field-tests/":          "no part of a node",
+		"node/internal/identity/linking/reception.go": "guesses from other nodes have their own limit, and lock nothing",
+		"node/internal/identity/linking/visit.go":     "only the user's own node judges a visitor's password",
+		"field-tests/": "no part of a node",
 	},
 }, {
 	use:      "node/internal/base/sleep",

@@ -48,6 +48,9 @@ func (d *Devices) now() time.Time {
 // RenewDevice does nothing if the new certificate would not outlast the old one, as when the
 // user's own certificate is about to expire.
 func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, password []byte, keys chat.Keys) (chat.Keys, error) {
+	if keys.Visiting() {
+		return keys, d.Home.MendVisit(ctx, user, password)
+	}
 	if len(keys.Chain) == 0 {
 		return keys, nil
 	}
@@ -185,7 +188,7 @@ func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, log
 // unlocked, just as a login does. It is for keys that were unlocked without the password, so it
 // does not update the keystore.
 func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
-	if len(keys.Chain) > 0 {
+	if len(keys.Chain) > 0 && !keys.Visiting() {
 		d.signAhead(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.now())
 		d.renewUnlocked()
 	}

@@ -261,7 +261,7 @@ func (o *Office) Warnings() (codes []string) {
 			codes = append(codes, "user_ends")
 		}
 		for _, d := range o.Roster.Devices(id) {
-			if d.Chain.Leaf().NotAfter.Before(soon) {
+			if d.Chain.Leaf().NotAfter.Before(soon) && !home.IsVisit(d.Chain) {
 				codes = append(codes, "device_ends")
 			}
 		}

@@ -19,6 +19,9 @@ func (a *Accounts) ChangePassword(ctx context.Context, user identity.UserID, old
 		return err
 	}
 	defer done()
+	if keys.Visiting() {
+		return chat.ErrVisiting
+	}
 	return a.setPassword(ctx, user, keys, old, password)
 }
 
@@ -53,6 +56,9 @@ func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, pass
 		return Sheet{}, err
 	}
 	defer done()
+	if keys.Visiting() {
+		return Sheet{}, chat.ErrVisiting
+	}
 	sealed, err := chat.SealRecovery(user, keys)
 	if err != nil {
 		return Sheet{}, err
@@ -72,6 +78,9 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 	if err != nil {
 		return Restored{}, fmt.Errorf("%w: %v", apierr.ErrWords, err)
 	}
+	if seed == [32]byte{} { // release 4 prints this as a visitor's phrase
+		return Restored{}, apierr.ErrWords
+	}
 	h, r := a.office.Home, a.office.Roster
 	if user, keys, ok := h.Accounts.Recover(seed); ok {
 		defer h.Act()()
@@ -82,12 +91,12 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 	if !ok {
 		return Restored{}, apierr.ErrWords
 	}
-	if h.Hosts(user) {
+	if _, visiting := h.VisitEnd(user); h.Hosts(user) && !visiting {
 		return Restored{}, spentSheetError{}
 	}
 	known, _ := r.User(user)
 	defer h.Act()()
-	if err := h.Host(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password, Now: a.office.Devices.now()}); err != nil {
+	if err := a.hostRecovered(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password, Now: a.office.Devices.now()}); err != nil {
 		return Restored{}, Sorted(err)
 	}
 	a.office.Published()
@@ -97,6 +106,20 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 		}
 	}
 	return Restored{User: user}, nil
+}
+
+// hostRecovered gives a user a home on this node. A visitor who chooses the same password keeps
+// the visit's messages. The caller holds the lock of Home.Act.
+func (a *Accounts) hostRecovered(ctx context.Context, u home.NewUser) error {
+	h := a.office.Home
+	if _, visiting := h.VisitEnd(u.ID); !visiting {
+		return h.Host(ctx, u)
+	}
+	if settled, err := h.SettleVisit(ctx, u, a.office.Roster); settled || err != nil {
+		return err
+	}
+	a.Lock(u.ID)
+	return h.ReplaceKeys(ctx, u)
 }
 
 // spentSheetError means that the recovery phrase is right, but its recovery copy on this node

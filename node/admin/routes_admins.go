@@ -41,6 +41,16 @@ func AdminRoutes(a Admins) (t httpd.Table) {
 			"`401 bad_words`), `role`, `replace` and the new `admin_password`. Without `replace`, a node that has an admin " +
 			"returns `409 exists`.",
 	})
+	t.Handle("POST /v1/recovery/admin", httpd.Member, httpd.JSON(func(r *httpd.Request) (any, error) {
+		var in wire.NewAdmin
+		if err := httpd.SecretBody(r, &in); err != nil {
+			return nil, err
+		}
+		return a.Add(r.Context(), in)
+	})).Describe(httpd.Doc{
+		Summary: "Add an admin from a phone", Request: wire.NewAdmin{}, Response: wire.Admin{},
+		Text: "Does the same as `POST /v1/network/admins` for a member who has the network's recovery phrase.",
+	})
 	t.Handle("POST /v1/network/admins/remove", httpd.Admins, httpd.Posted(a.Remove)).Describe(httpd.Doc{
 		Summary: "Remove an admin", Request: wire.AdminRemoval{}, Response: wire.RemovedAdmin{},
 		Text: "Takes `who`, `words`, `keep_node`, `without`, `dry_run` and `admin_password`. Returns `admin`, `generation`, and " +

@@ -38,10 +38,14 @@ func newBrowsers(t *apiTokens, guard *access.Guard, log *slog.Logger) *browsers 
 
 func (b *browsers) add(m *router) {
 	m.Handle("POST /v1/session/remember", httpd.Active, httpd.JSON(b.remember), httpd.PerItem("remember-browsers")).Describe(httpd.Doc{
-		Summary: "Keep a browser's session across restarts", Request: wire.Password{},
+		Summary: "Keep a browser's session across restarts", Request: wire.Remember{},
 		Text: "Takes `password`, in a browser's session. The session then has `remembered`, and its cookie works after a " +
 			"restart, with the same expiry and lock. Anything else that ends the session also erases its file. " +
-			"`409 wrong_state` if the user has 8 such sessions.",
+			"`409 wrong_state` if the user has 8 such sessions.\n\n" +
+			"With `phone`, the lock does not end the session. Unless the policy option `watch` is off, the locked page can " +
+			"use `GET /v1/watch`, `PUT /v1/watch/emergency/{id}` and `PUT /v1/locations/live/position`, and log out. The " +
+			"session then has `phone`, and `store` says how the phone may store messages: `plain`, `passphrase`, or absent " +
+			"for not at all.",
 	})
 	m.Handle("DELETE /v1/session/remember", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) {
 		b.forget(sessionOf(r))
@@ -61,8 +65,12 @@ func (b *browsers) forbiddenBy(user identity.UserID) string {
 	return cmp.Or(g.SetBy(user, "remember-browsers"), g.SetBy(user, "reauthenticate"))
 }
 
+func (b *browsers) mayWatch(user identity.UserID) bool {
+	return b.guard == nil || b.guard.SetBy(user, "watch") == ""
+}
+
 func (b *browsers) remember(r *httpd.Request) (any, error) {
-	var in wire.Password
+	var in wire.Remember
 	if err := httpd.SecretBody(r, &in); err != nil {
 		return nil, err
 	}
@@ -77,15 +85,16 @@ func (b *browsers) remember(r *httpd.Request) (any, error) {
 	return nil, b.tokens.confirmed(r, in.Password, func() (id string, err error) {
 		b.followClock(s)
 		state := b.table.stateOf(s)
+		state.Phone = in.Phone
 		if id, err = b.tokens.store.Remember(r.Context(), r.User, in.Password, token, listen.Source(r.Request), state); err == nil {
-			b.table.setRemembered(s, id)
+			b.table.setRemembered(s, id, in.Phone)
 		}
 		return id, err
 	})
 }
 
 // restore brings back the session of a cookie from before the restart, if it was remembered.
-func (b *browsers) restore(r *http.Request) error {
+func (b *browsers) restore(r *http.Request, route string) error {
 	token, byCookie := tokenOf(r)
 	if b == nil || !byCookie || b.table.has(token) || httpd.RequirePrivate(&httpd.Request{Request: r}) != nil {
 		return nil
@@ -108,6 +117,9 @@ func (b *browsers) restore(r *http.Request) error {
 		b.erase(grant.ID)
 		return nil
 	}
+	if s.phone && !b.mayWatch(s.id) && b.table.isLocked(s) && route != logoutRoute && b.guard.Admit(s.id) == nil {
+		return errPageLocked // it has no use for the keys
+	}
 	if s.user, err = b.tokens.unlock(r.Context(), grant.User, grant.Keys); errors.Is(err, apitoken.ErrInvalid) {
 		return nil
 	} else if err != nil && apierr.Classify(err).Status < http.StatusInternalServerError {
@@ -125,7 +137,7 @@ func (b *browsers) restore(r *http.Request) error {
 func (b *browsers) sessionOf(token string, g apitoken.Grant) *session {
 	now, was := b.table.now(), g.Browser
 	s := &session{
-		key: sha256.Sum256([]byte(token)), id: g.User, remembered: g.ID, saved: was, page: true, left: was.Locked, ended: make(chan struct{}),
+		key: sha256.Sum256([]byte(token)), id: g.User, remembered: g.ID, saved: was, page: true, phone: was.Phone, left: was.Locked, ended: make(chan struct{}),
 		used: now, expires: was.End(), created: now.Add(min(0, was.Expires.Sub(now)-b.table.limit)),
 		input: now.Add(-max(now.Sub(was.Input), now.Sub(b.started))), confirmedEnd: was.ConfirmedEnd, unaged: !was.ConfirmedEnd.IsZero(),
 	}
@@ -158,6 +170,7 @@ func (b *browsers) save(s *session) {
 		b.forget(s)
 		return
 	}
+	b.table.allowAlerts(s, b.mayWatch(s.id))
 	b.saving.Lock()
 	defer b.saving.Unlock()
 	state := b.table.stateOf(s)
@@ -173,8 +186,19 @@ func (b *browsers) save(s *session) {
 
 // forget lets a session go on until the next restart.
 func (b *browsers) forget(s *session) {
-	if id := b.table.setRemembered(s, ""); id != "" {
+	if id := b.table.setRemembered(s, "", false); id != "" {
 		b.erase(id)
+	}
+}
+
+// forgetReplaced erases the file of a cookie that a new login overwrites. Its session may be resting.
+func (b *browsers) forgetReplaced(r *http.Request) {
+	token, byCookie := tokenOf(r)
+	if b == nil || !byCookie {
+		return
+	}
+	if grant, err := b.tokens.store.Verify(token); err == nil && grant.Kind == wire.CredentialBrowser && !b.table.has(token) {
+		b.erase(grant.ID)
 	}
 }
 
@@ -207,7 +231,7 @@ func (t *sessions) resumable(s *session) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
-	if t.idle(s, now) && !now.Before(s.watch) {
+	if t.idle(s, now) && !now.Before(s.watch) && !s.phone {
 		t.remember(s, errPageLocked)
 		return false
 	}
@@ -241,7 +265,7 @@ func (t *sessions) stateOf(s *session) apitoken.Browser {
 	now := t.now()
 	state := apitoken.Browser{
 		Expires: now.Round(0).Add(t.timeLeft(s, now)), ConfirmedEnd: s.confirmedEnd,
-		Input: now.Round(0).Add(s.input.Sub(now)), Locked: t.idle(s, now), Watch: t.onWatch(s, now),
+		Input: now.Round(0).Add(s.input.Sub(now)), Locked: t.idle(s, now), Watch: t.onWatch(s, now), Phone: s.phone,
 	}
 	if s.holder.known {
 		state.Account = new(s.holder.account)
@@ -255,16 +279,16 @@ func (t *sessions) rememberedAs(s *session) string {
 	return s.remembered
 }
 
-func (t *sessions) setRemembered(s *session, id string) (before string) {
+func (t *sessions) setRemembered(s *session, id string, phone bool) (before string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	before, s.remembered = s.remembered, id
+	before, s.remembered, s.phone = s.remembered, id, phone
 	return before
 }
 
-// interrupt ends a session because the node stops. If it is remembered, it stays so.
+// interrupt ends a session because the node stops or a phone is away. If it is remembered, it stays so.
 func (t *sessions) interrupt(s *session) {
 	t.save(s)
-	t.setRemembered(s, "")
+	t.setRemembered(s, "", false)
 	t.end(s)
 }

@@ -82,3 +82,28 @@ func TestConfirmedDowntimeAgesARestoredSessionOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAPhoneRestsWithoutEnding(t *testing.T) {
+	const lock = 30 * time.Minute
+	for _, c := range []struct {
+		name            string
+		lock, away      time.Duration
+		alerts          bool
+		keysOpen, ended bool
+	}{
+		{"locked, and in contact", lock, watchLease - time.Minute, true, true, false},
+		{"locked, and away", lock, watchLease, true, false, false},
+		{"locked, without alerts", lock, lock, false, false, false},
+		{"never locked, and unused", 0, defaultIdle + time.Minute, true, false, false},
+		{"expired", lock, defaultAbsolute + time.Minute, true, false, true},
+	} {
+		now, keysOpen, ended := time.Now(), true, false
+		table := newSessions(func() time.Time { return now }, defaultIdle, defaultAbsolute, func(identity.UserID) { keysOpen = false })
+		table.lock, table.erase = c.lock, func(string) { ended = true }
+		table.insert(&session{page: true, phone: true, mayAlert: c.alerts, remembered: "file", created: now, used: now, input: now, ended: make(chan struct{})})
+		now = now.Add(c.away)
+		if table.sweep(); keysOpen != c.keysOpen || ended != c.ended {
+			t.Errorf("%s: keys open %v, ended %v; want %v, %v", c.name, keysOpen, ended, c.keysOpen, c.ended)
+		}
+	}
+}

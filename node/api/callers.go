@@ -76,7 +76,7 @@ func (c callers) session(r *http.Request, route httpd.Route) (*session, error) {
 			return nil, err
 		}
 	}
-	if err := c.browsers.restore(r); err != nil {
+	if err := c.browsers.restore(r, route.Pattern); err != nil {
 		return nil, err
 	}
 	c.browsers.save(c.sessions.ofCookie(r))

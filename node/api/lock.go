@@ -37,6 +37,12 @@ func (t *sessions) idle(s *session, now time.Time) bool {
 	return s.page && (s.left || t.lock > 0 && s.files == 0 && now.Sub(s.input) >= t.lock)
 }
 
+func (t *sessions) isLocked(s *session) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.idle(s, t.now())
+}
+
 // transfer suspends the inactivity lock of s until the returned function is called. A large
 // file on a slow link can take hours, during which the user gives no input.
 func (t *sessions) transfer(s *session) (done func()) {
@@ -69,9 +75,9 @@ func (t *sessions) keeps(s *session, now time.Time) bool {
 }
 
 // endLocked ends the locked browser sessions of user, so that a logout leaves none that keeps
-// the keys unlocked.
+// the keys unlocked. The user's own phones go on.
 func (t *sessions) endLocked(user identity.UserID) {
-	for _, s := range t.all(func(s *session) bool { return s.id == user && t.idle(s, t.now()) }) {
+	for _, s := range t.all(func(s *session) bool { return s.id == user && !s.phone && t.idle(s, t.now()) }) {
 		t.end(s)
 	}
 }

@@ -162,6 +162,7 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	browser := !v.Operator && r.Header.Get("Origin") != ""
 	if browser {
 		l.sessions.endReplaced(r.Request)
+		l.browsers.forgetReplaced(r.Request)
 		l.sessions.markAsBrowser(ses)
 		l.sessions.bindToHolder(ses, holderOf(r.Request))
 	}
@@ -212,6 +213,10 @@ func (l *logins) session(w http.ResponseWriter, r *httpd.Request) error {
 func (l *logins) view(ses *session) wire.Session {
 	out := wire.Session{UserID: ses.id.String(), Name: ses.name, Expires: wire.At(ses.expires)}
 	out.Remembered = l.sessions.rememberedAs(ses) != ""
+	out.Phone = l.sessions.isPhone(ses)
+	if out.Phone && l.guard != nil {
+		out.Store = l.guard.PhoneStore(ses.id)
+	}
 	out.Reauthenticate = l.guard != nil && l.guard.Rules(ses.id).Reauthenticate
 	if left, ok := l.sessions.timeUntilLock(ses); ok {
 		s := int64(max(0, left) / time.Second)

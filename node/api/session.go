@@ -42,6 +42,8 @@ type session struct {
 	watch      time.Time        // until when it is on watch, see watch.go
 	remembered string           // the id of its file, see browsers.go
 	saved      apitoken.Browser // what that file says
+	phone      bool             // it is remembered on the user's own device, see phones.go
+	mayAlert   bool             // policy lets such a session use phoneRoutes
 
 	confirmedEnd time.Time // see apitoken.Browser.ConfirmedEnd
 	unaged       bool      // it was restored, and created and input may lack a downtime
@@ -147,7 +149,7 @@ func (t *sessions) find(token string) *session {
 }
 
 func (t *sessions) over(s *session, now time.Time) bool {
-	return now.Sub(s.used) > t.unused || now.Sub(s.created) > t.limit || t.idle(s, now)
+	return now.Sub(s.used) > t.unused && !s.phone || now.Sub(s.created) > t.limit || t.idle(s, now)
 }
 
 // end ends one session.
@@ -185,9 +187,15 @@ func (t *sessions) count(user identity.UserID) (n int) {
 func (t *sessions) sweep() {
 	t.mu.Lock()
 	now := t.now()
-	var over []*session
+	var over, resting []*session
 	for _, s := range t.byID {
 		if t.onWatch(s, now) {
+			continue
+		}
+		if s.phone && t.timeLeft(s, now) >= 0 {
+			if t.mayRest(s, now) {
+				resting = append(resting, s)
+			}
 			continue
 		}
 		if t.idle(s, now) {
@@ -200,6 +208,9 @@ func (t *sessions) sweep() {
 	t.mu.Unlock()
 	for _, s := range over {
 		t.end(s)
+	}
+	for _, s := range resting {
+		t.interrupt(s)
 	}
 	for _, s := range t.all(func(s *session) bool { return s.remembered != "" || s.unaged }) {
 		t.save(s)

@@ -13,9 +13,9 @@ import (
 const watchLease = time.Hour
 
 // watchRoutes stay open to a locked page on watch. None returns a stored message or position.
-var watchRoutes = []string{"PUT /v1/watch", "DELETE /v1/watch", "PUT /v1/watch/emergency/{id}", "GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position"}
+var watchRoutes = []string{"GET /v1/watch", "PUT /v1/watch", "DELETE /v1/watch", "PUT /v1/watch/emergency/{id}", "GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position"}
 
-func (l *logins) Watch(r *httpd.Request, on bool) (locked bool) {
+func (l *logins) Watch(r *httpd.Request, on bool) {
 	t, s := l.sessions, sessionOf(r)
 	defer l.browsers.save(s)
 	t.mu.Lock()
@@ -24,8 +24,9 @@ func (l *logins) Watch(r *httpd.Request, on bool) (locked bool) {
 	if on {
 		s.watch = t.now().Add(watchLease)
 	}
-	return t.idle(s, t.now())
 }
+
+func (l *logins) PageLocked(r *httpd.Request) bool { return l.sessions.isLocked(sessionOf(r)) }
 
 // onWatch reports whether a session may use watchRoutes even if it is locked. The caller holds mu.
 func (t *sessions) onWatch(s *session, now time.Time) bool {
@@ -57,13 +58,13 @@ func (t *sessions) ofCookie(r *http.Request) *session {
 // behindLock returns the locked session of a request if it may use the route.
 func (t *sessions) behindLock(r *http.Request, route httpd.Route) *session {
 	s := t.ofCookie(r)
-	if s == nil || !slices.Contains(watchRoutes, route.Pattern) {
+	if want := r.Header.Get(userHeader); s == nil || want != "" && want != s.id.String() {
 		return nil
 	}
-	if want := r.Header.Get(userHeader); want != "" && want != s.id.String() || !t.watching(s) {
-		return nil
+	if slices.Contains(watchRoutes, route.Pattern) && t.watching(s) || t.phoneMayUse(s, route.Pattern) {
+		return s
 	}
-	return s
+	return nil
 }
 
 // endReplaced ends a lasting session whose cookie a new login overwrites.

@@ -567,6 +567,8 @@ var (
 	ErrOtherKey = chat.ErrOtherKey
 	// ErrPassword means that the password or the name is wrong; it does not say which.
 	ErrPassword = chat.ErrPassword
+	// ErrVisiting refuses a visitor what needs the user's own key.
+	ErrVisiting = chat.ErrVisiting
 	// ErrPolicy is wrapped by every PolicyError.
 	ErrPolicy = chat.ErrPolicy
 	// ErrReceiveOnly means that the user is an archive user, who may not send.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"outrider/mesh/envelope/secret"
@@ -46,6 +47,7 @@ type Accounts struct {
 	folders      *folders
 	state        hostedState
 	passwordRule atomic.Pointer[func(identity.UserID, []byte) error] // optional check of new passwords
+	retired      sync.Map                                            // the ids of former visitors
 }
 
 // hostedState gives access to the list of hosted users in the state file.
@@ -66,12 +68,14 @@ var _ chat.Accounts = (*Accounts)(nil)
 // folder returns the directory of a user's files.
 func (a *Accounts) folder(user identity.UserID) string { return filepath.Join(a.dir, user.String()) }
 
-// Users returns the users hosted on this node.
+// Users returns the users hosted on this node, without former visitors.
 func (a *Accounts) Users() ([]identity.UserID, error) {
 	list := a.state.hostedUsers()
-	ids := make([]identity.UserID, len(list))
-	for i, u := range list {
-		ids[i] = u.ID
+	ids := make([]identity.UserID, 0, len(list))
+	for _, u := range list {
+		if _, retired := a.retired.Load(u.ID); !retired {
+			ids = append(ids, u.ID)
+		}
 	}
 	return ids, nil
 }

@@ -36,6 +36,7 @@ type NewUser struct {
 	Roster   *roster.Roster       // the network's members, for checking that the name is free; nil skips the check
 	NamedBy  *identity.PrivateKey // signs the name; if nil, the user's new device does
 	Now      time.Time            // when the device's lease begins; if zero, with the user's certificate
+	Visit    *Visit               // the device, in place of one that Key certifies; see HostVisit
 }
 
 // Host adds a certified user to this node: it creates a device key, stores the keystore (the
@@ -79,7 +80,7 @@ type device struct {
 // newDevice creates a device for the user and saves the keystore. Hashing the password takes
 // seconds on a small machine.
 func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u NewUser) (device, error) {
-	if err := a.checkPassword(u.ID, u.Name, u.Password); err != nil {
+	if err := u.checkPassword(a); err != nil {
 		return device{}, fmt.Errorf("home: seal keys: %w", err)
 	}
 	leaf := u.Chain.Leaf()
@@ -97,20 +98,36 @@ func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u 
 // certifyDevice creates a device whose certificate has the given expiry, and returns it with
 // the encrypted keystore.
 func certifyDevice(ctx context.Context, network identity.NetworkID, u NewUser, expiry time.Time) (d device, sealed []byte, err error) {
-	key, err := identity.NewPrivateKey()
-	if err != nil {
-		return d, nil, err
-	}
-	leaf := u.Chain.Leaf()
-	cert, err := identity.IssueDevice(network, u.Key, key, identity.Certificate{
-		Subject: u.ID[:], Generation: leaf.Generation, NotBefore: leaf.NotBefore, NotAfter: expiry,
-	})
+	key, cert, err := u.device(network, expiry)
 	if err != nil {
 		return d, nil, err
 	}
 	d = device{u.ID, key, append(identity.Chain{cert}, u.Chain...)}
 	sealed, err = chat.SealKeys(ctx, u.ID, u.Password, chat.Keys{User: u.Key, Device: key, Chain: d.chain}, KeyCost())
 	return d, sealed, err
+}
+
+// checkPassword applies the rules for a new password. A visitor's is not new.
+func (u NewUser) checkPassword(a *Accounts) error {
+	if u.Visit != nil {
+		return nil
+	}
+	return a.checkPassword(u.ID, u.Name, u.Password)
+}
+
+func (u NewUser) device(network identity.NetworkID, expiry time.Time) (key identity.PrivateKey, cert identity.Certificate, err error) {
+	if u.Visit != nil {
+		return u.Visit.Device, u.Visit.Certificate, nil
+	}
+	key, err = identity.NewPrivateKey()
+	if err != nil {
+		return key, cert, err
+	}
+	leaf := u.Chain.Leaf()
+	cert, err = identity.IssueDevice(network, u.Key, key, identity.Certificate{
+		Subject: u.ID[:], Generation: leaf.Generation, NotBefore: leaf.NotBefore, NotAfter: expiry,
+	})
+	return key, cert, err
 }
 
 // addHosted records that this node hosts the device's user, and queues the certificates for
@@ -124,7 +141,7 @@ func (h *Home) addHosted(d device) error {
 // vault of message secrets are set aside, that is, moved to a numbered subdirectory. The caller
 // holds the lock that Act takes.
 func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
-	if err := h.Accounts.checkPassword(u.ID, u.Name, u.Password); err != nil {
+	if err := u.checkPassword(h.Accounts); err != nil {
 		return fmt.Errorf("home: replace keys: %w", err)
 	}
 	if !h.Hosts(u.ID) {
@@ -140,12 +157,13 @@ func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
 	}
 	err = h.change(func() error {
 		at := h.hostedIndex(u.ID)
-		h.state.Users[at].Key, h.state.Users[at].Aside = u.Key.Public(), replacement
+		h.state.Users[at].Key, h.state.Users[at].Aside = u.Chain.Leaf().Key, replacement
 		return errors.Join(h.publish(roster.Certificate(u.Chain[1:]), roster.Certificate(u.Chain), roster.Certificate(dev.chain)), h.publishName(dev.key, u.ID, u.Name))
 	})
 	if err != nil {
 		return err
 	}
+	h.Accounts.retired.Delete(u.ID)
 	return h.Accounts.finishReplacement(u.ID)
 }
 

@@ -62,6 +62,12 @@ func (u *Unlocks) acquire(user identity.UserID, unlock func() (*users.Session, e
 	return s, err
 }
 
+// Hold unlocks a user for a job of the node, which counts as a holder until it calls release.
+func (u *Unlocks) Hold(user identity.UserID, unlock func() (*users.Session, error)) (s *users.Session, release func(), err error) {
+	s, err = u.acquire(user, unlock)
+	return s, func() { u.release(user) }, err
+}
+
 // ForAPI unlocks a user for an API session that has no password. Only a login with a password
 // undoes Shut, so ForAPI fails for a user whom Shut has locked.
 func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, error)) (httpd.User, error) {

@@ -5,6 +5,9 @@ type LoginScreen struct {
 	Text []string `json:"text,omitempty"` // paragraphs
 	Logo bool     `json:"logo,omitempty"` // GET /v1/login/logo has one
 	SSO  bool     `json:"sso,omitempty"`
+
+	NoPhones bool `json:"no_phones,omitempty"` // the group default forbids remembered browsers
+	Visits   bool `json:"visits,omitempty"`    // users of other nodes can log in
 }
 
 // A Suspension is the body of POST /v1/admin/suspend and /v1/admin/resume.

@@ -37,4 +37,6 @@ type LinkStatus struct {
 	Copied       int  `json:"copied"`
 	SkippedFiles int  `json:"skipped_files"`
 	TAK          bool `json:"tak,omitempty"` // the user has a TAK client at the other node
+
+	VisitEnds Time `json:"visit_ends,omitzero"` // the user is a visitor here until then
 }

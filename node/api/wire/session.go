@@ -17,6 +17,23 @@ type Session struct {
 
 	Reauthenticate bool `json:"reauthenticate,omitempty"` // the web app must lock whenever it is left
 	Remembered     bool `json:"remembered,omitempty"`     // it survives a restart of the node
+
+	// Phone is set for a session that was remembered with Remember.Phone. Store then says how the
+	// phone may store messages: StorePlain, StorePassphrase, or empty for not at all.
+	Phone bool   `json:"phone,omitempty"`
+	Store string `json:"store,omitempty"`
+}
+
+// The values of Session.Store.
+const (
+	StorePlain      = "plain"
+	StorePassphrase = "passphrase"
+)
+
+// Remember is the body of POST /v1/session/remember.
+type Remember struct {
+	Password string `json:"password"`
+	Phone    bool   `json:"phone,omitempty"` // the browser is on the user's own device
 }
 
 // Locked is the response of POST /v1/lock and /v1/lock/all.

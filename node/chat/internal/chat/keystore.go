@@ -20,6 +20,12 @@ type Keys struct {
 	KEK    [32]byte       // opens the vault
 }
 
+// Visiting reports whether the user only visits this node. User is then the key of the zero seed.
+func (k Keys) Visiting() bool { return !k.User.IsZero() && k.User.Seed() == [32]byte{} }
+
+// ErrVisiting refuses a visitor what needs the user's own key.
+var ErrVisiting error = &Plain{Text: "you are only visiting this node: do that at your own", Is: ErrState}
+
 // keystoreWire is the CBOR form that a password seals.
 type keystoreWire struct {
 	Version uint64   `cbor:"1,keyasint"`

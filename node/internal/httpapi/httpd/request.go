@@ -75,8 +75,10 @@ type Logins interface {
 	Reset(w http.ResponseWriter, r *Request, user identity.UserID, password string) error
 	// ByCookie reports whether a request has its session token in a cookie.
 	ByCookie(*Request) bool
-	// Watch renews or ends the watch of the request's session, and reports whether its page is locked.
-	Watch(r *Request, on bool) (locked bool)
+	// Watch renews or ends the watch of the request's session.
+	Watch(r *Request, on bool)
+	// PageLocked reports whether the page of the request's session is locked.
+	PageLocked(*Request) bool
 	// IssueAppToken checks the password as one attempt, and creates the token of a phone app.
 	// With sendOnly, the token holds none of the user's keys.
 	IssueAppToken(r *Request, q wire.NewAPIToken, sendOnly bool) (wire.APIToken, error)

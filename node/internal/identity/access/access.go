@@ -34,6 +34,7 @@ var (
 	errSignOn    = refusal("sso_required", "the offline grace period of this account has ended", "use single sign-on in the web app, or ask an admin to extend --sso-grace")
 	errLockedOut = refusal("locked_out", "this account is locked after too many wrong passwords", "ask an admin to resume it, or use the recovery phrase")
 	errErased    = refusal("keys_erased", "this account's keys were erased here after too many wrong passwords", "use the recovery phrase, or ask an admin for a setup code")
+	errVisitOver = refusal("visit_ended", "this visit has ended", "log in again while your own node is reachable")
 	errNoChange  = refusal("password_fixed", "a policy does not let you change your password", "ask an admin")
 )
 
@@ -89,6 +90,17 @@ func (g *Guard) Network() policy.Switches { return g.node.Policies.State().Netwo
 // Rules returns a user's switches.
 func (g *Guard) Rules(user identity.UserID) policy.Switches {
 	return g.node.Policies.State().Policy(user).Switches
+}
+
+// PhoneStore returns how a user's phone may store messages; see wire.Session.
+func (g *Guard) PhoneStore(user identity.UserID) string {
+	switch {
+	case g.Rules(user).NoOfflineChats:
+		return ""
+	case g.node.Policies.State().PlainPhones(g.node.Roster.Root()):
+		return wire.StorePlain
+	}
+	return wire.StorePassphrase
 }
 
 // SetBy returns the security group that changes an option from its default for a user, or "".
@@ -165,6 +177,9 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 	return nil
 }
+
+// EndVisit ends a visitor's sessions.
+func (g *Guard) EndVisit(user identity.UserID) { g.disconnect(user, errVisitOver) }
 
 func (g *Guard) disconnect(user identity.UserID, why error) {
 	g.mu.Lock()

@@ -127,7 +127,11 @@ func (g *Guard) erase(user identity.UserID) error {
 	defer g.disconnect(user, errErased)
 	signedOut := g.node.SignOut(user)
 	defer g.node.Home.Act()()
-	if err := g.node.Home.Accounts.EraseKeys(context.Background(), user); err != nil { // hanging up must not stop it
+	eraseKeys := g.node.Home.Accounts.EraseKeys
+	if _, visiting := g.node.Home.VisitEnd(user); visiting {
+		eraseKeys = g.node.Home.EraseVisit // so that they can visit again
+	}
+	if err := eraseKeys(context.Background(), user); err != nil { // hanging up must not stop it
 		return errors.Join(signedOut, err)
 	}
 	g.failures.mu.Lock()

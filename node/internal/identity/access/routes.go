@@ -16,8 +16,9 @@ func Routes(g *Guard, suspend func(ctx context.Context, q wire.Suspension, suspe
 	a := accessRoutes{g, suspend}
 	t.Handle("GET /v1/login", httpd.Public, httpd.JSON(a.screen)).Describe(httpd.Doc{
 		Summary: "Get the content of the login screen", Response: wire.LoginScreen{},
-		Text: "Returns `text` (the paragraphs of the login screen), `logo` (whether there is a PNG logo) and `sso` (whether " +
-			"there is single sign-on).",
+		Text: "Returns `text` (the paragraphs of the login screen), `logo` (whether there is a PNG logo), `sso` (whether " +
+			"there is single sign-on), `no_phones` (whether the group `default` forbids remembered browsers) and " +
+			"`visits` (whether users of other nodes can log in).",
 	})
 	t.Handle("GET /v1/login/logo", httpd.Public, a.logo).Describe(httpd.Doc{
 		Summary: "Get the logo of the login screen", Response: httpd.MediaType("image/png"),
@@ -41,7 +42,7 @@ type accessRoutes struct {
 
 func (a accessRoutes) screen(*httpd.Request) (any, error) {
 	s := a.guard.Network()
-	return wire.LoginScreen{Text: policy.SplitLines(s.LoginText), Logo: s.LoginLogo != "", SSO: s.SSOProvider != ""}, nil
+	return wire.LoginScreen{Text: policy.SplitLines(s.LoginText), Logo: s.LoginLogo != "", SSO: s.SSOProvider != "", NoPhones: s.NoRememberBrowsers || s.Reauthenticate, Visits: s.Visits}, nil
 }
 
 func (a accessRoutes) logo(w http.ResponseWriter, _ *httpd.Request) error {

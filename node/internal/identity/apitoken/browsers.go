@@ -20,6 +20,7 @@ type Browser struct {
 	Input   time.Time `json:"input"` // the user's last
 	Locked  bool      `json:"locked"`
 	Watch   bool      `json:"watch"`
+	Phone   bool      `json:"phone,omitempty"`   // see wire.Remember
 	Account *uint32   `json:"account,omitempty"` // of a browser on this machine
 
 	// ConfirmedEnd is Expires by the node's confirmed time, or zero if the session has never had

@@ -24,7 +24,8 @@ type grant struct {
 	Seed        [32]byte                     `cbor:"1,keyasint"` // of the user key
 	Revocations map[identity.DeviceID][]byte `cbor:"2,keyasint"`
 	TAK         bool                         `cbor:"3,keyasint,omitempty"`
-	Device      identity.DeviceID            `cbor:"4,keyasint"` // that grants; zero from release 3
+	Device      identity.DeviceID            `cbor:"4,keyasint"`           // that grants; zero from release 3
+	Chain       []byte                       `cbor:"5,keyasint,omitempty"` // of a visitor's device; Seed and Revocations are then empty
 
 	from identity.NodeID // set by the recipient
 }
@@ -46,10 +47,13 @@ func (a account) allowed() error {
 	return nil
 }
 
-func (a account) grant(ctx context.Context, password []byte) (*grant, error) {
+func (a account) grant(ctx context.Context, password []byte, _ message) (*grant, error) {
 	keys, err := a.node.Chat.OpenKeys(ctx, a.session.User, password)
 	if err != nil {
 		return nil, err
+	}
+	if keys.Visiting() {
+		return nil, chat.ErrVisiting
 	}
 	issued, _ := a.node.TAK.Credentials(a.session.User) // only decides whether a package is offered
 	g := &grant{Seed: keys.User.Seed(), Device: a.session.Device, TAK: slices.ContainsFunc(issued, func(c credentials.Credential) bool { return c.Kind == wire.CredentialTAK })}
@@ -61,6 +65,18 @@ func (a account) grant(ctx context.Context, password []byte) (*grant, error) {
 
 func (a account) register(device identity.DeviceID, revocation []byte) error {
 	return a.session.AddRevocations(map[identity.DeviceID][]byte{device: revocation})
+}
+
+// mayAddDevice returns why a user can have no further device. The roster also counts those that have lately expired.
+func (d Deps) mayAddDevice(ctx context.Context, session *users.Session, limit int) error {
+	if archives, _ := session.Archived(ctx); slices.ContainsFunc(archives, func(a chat.Archived) bool { return a.Self }) {
+		return &chat.Plain{Text: "an archive user stays on the archive's node", Is: chat.ErrRole}
+	}
+	expired := slices.DeleteFunc(d.Roster.ExpiredDevices(), func(c identity.Chain) bool { return c.Leaf().UserID() != session.User })
+	if len(d.Roster.Devices(session.User))+len(expired) >= limit {
+		return &chat.Plain{Text: "you have 16 devices, counting those that expired within a month, which is the limit; end one first, or wait", Is: chat.ErrState}
+	}
+	return nil
 }
 
 // presign returns a device's revocation of itself, which nodes of every release accept.
@@ -89,12 +105,12 @@ func (d Deps) host(ctx context.Context, g *grant, password []byte) (user identit
 	return user, revocation, created, err
 }
 
-// ensureDevice creates a device if the user has none on this node, or one that was revoked or is
-// of a former user key.
+// ensureDevice creates a device if the user has none on this node, or one that was revoked, is
+// of a former user key, or is a visit under another password.
 func (d Deps) ensureDevice(ctx context.Context, u home.NewUser) (created bool, err error) {
 	sameUserKey := func() bool { return slices.Contains(d.Home.HostedKeys(), u.Key.Public()) }
 	keys, done, err := d.Home.ActAs(u.ID, func() (chat.Keys, error) {
-		if !sameUserKey() {
+		if _, visiting := d.Home.VisitEnd(u.ID); visiting || !sameUserKey() {
 			return chat.Keys{}, nil
 		}
 		return d.Chat.OpenKeys(ctx, u.ID, u.Password)
@@ -108,20 +124,24 @@ func (d Deps) ensureDevice(ctx context.Context, u home.NewUser) (created bool, e
 	if !d.Home.Hosts(u.ID) {
 		return true, d.Home.Host(ctx, u)
 	}
-	revoked := len(keys.Chain) > 0 && d.Roster.KeyRevoked(keys.Device.Public())
-	if sameUserKey() && !revoked {
+	if settled, err := d.Home.SettleVisit(ctx, u, d.Roster); settled || err != nil {
+		return false, err
+	}
+	if len(keys.Chain) > 0 && !keys.Visiting() && !d.Roster.KeyRevoked(keys.Device.Public()) {
 		return false, nil
 	}
-	d.Lock(u.ID)
-	if _, err := credentials.SignOut(d.TAK, u.ID); err != nil { // they ended with the device
+	if err := d.disconnect(u.ID); err != nil {
 		return false, err
 	}
 	return true, d.Home.ReplaceKeys(ctx, u)
 }
 
 // acceptDevices keeps a new device from announcing those that it was linked from, and records the node.
-func (d Deps) acceptDevices(user identity.UserID, g *grant) {
+func (d Deps) acceptDevices(user identity.UserID, g *grant, others ...roster.Device) {
 	var ids []string
+	for _, device := range others {
+		ids = append(ids, device.ID.String())
+	}
 	for id := range g.Revocations {
 		ids = append(ids, id.String())
 	}

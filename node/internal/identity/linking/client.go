@@ -89,14 +89,7 @@ func (c *client) redeem(ctx context.Context, password []byte, keepPassword bool)
 	if err != nil {
 		return nil, err
 	}
-	public, err := hpke.MLKEM768X25519().NewPublicKey(hello.Key)
-	if err != nil {
-		return nil, errCode
-	}
-	enc, sender, err := hpke.NewSender(public, hpke.HKDFSHA256(), hpke.ExportOnly(), label.Prefix())
-	if err == nil {
-		c.session, err = sessionKey(sender)
-	}
+	enc, err := c.encapsulate(hello.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +99,23 @@ func (c *client) redeem(ctx context.Context, password []byte, keepPassword bool)
 	if keepPassword {
 		return nil, errWouldSend
 	}
-	padded := make([]byte, (len(password)/64+1)*64)
-	defer clear(padded)
-	verdict, err := c.requestGrant(ctx, enc, message{Data: padded, Size: uint32(copy(padded, password))})
+	attempt := withPassword(message{}, password)
+	defer clear(attempt.Data)
+	verdict, err := c.requestGrant(ctx, enc, attempt)
 	return verdict.Grant, err
+}
+
+// encapsulate makes the session key for the other node's public key.
+func (c *client) encapsulate(key []byte) (enc []byte, err error) {
+	public, err := hpke.MLKEM768X25519().NewPublicKey(key)
+	if err != nil {
+		return nil, errCode
+	}
+	enc, sender, err := hpke.NewSender(public, hpke.HKDFSHA256(), hpke.ExportOnly(), label.Prefix())
+	if err == nil {
+		c.session, err = sessionKey(sender)
+	}
+	return enc, err
 }
 
 // provePassword takes a grant only from a node that knows the password too.

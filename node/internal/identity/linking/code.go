@@ -28,9 +28,18 @@ func digest(purpose string, data []byte, characters int) string {
 
 func codeOf(publicKey []byte) code { return code(digest("code", publicKey, secretLength)) }
 
-func (c code) check() string        { return digest("check", []byte(c), checkLength) }
-func (c code) key() [32]byte        { return identity.Hash(label, []byte("key"), []byte(c)) }
-func (c code) topic() cascade.Topic { return cascade.TopicOf(string(label), []byte(c)) }
+func (c code) check() string { return digest("check", []byte(c), checkLength) }
+func (c code) key() [32]byte { return identity.Hash(label, []byte("key"), []byte(c)) }
+
+// codeOfTopic returns the code of a visit. It is public, since a signature authenticates the node.
+func codeOfTopic(t cascade.Topic) code { return code(t[:]) }
+
+func (c code) topic() cascade.Topic {
+	if len(c) == len(cascade.Topic{}) {
+		return cascade.Topic([]byte(c))
+	}
+	return cascade.TopicOf(string(label), []byte(c))
+}
 
 func (c code) text() string {
 	s := string(c) + c.check()

@@ -51,7 +51,15 @@ type message struct {
 	Grant   *grant `cbor:"9,keyasint,omitempty"`
 	OnlyAES bool   `cbor:"10,keyasint,omitempty"` // in a call: the new device is in FIPS mode
 	Share   []byte `cbor:"11,keyasint,omitempty"` // of SPAKE2
-	Proof   []byte `cbor:"12,keyasint,omitempty"` // that the sender knows the password
+	Proof   []byte `cbor:"12,keyasint,omitempty"` // that the sender knows the password; in a visit's hello, the node's signature
+	User    []byte `cbor:"13,keyasint,omitempty"` // who visits; Key is then the seed of their device
+}
+
+// withPassword adds a password to m, padded so that its length stays hidden.
+func withPassword(m message, password []byte) message {
+	m.Data = make([]byte, (len(password)/64+1)*64)
+	m.Size = uint32(copy(m.Data, password))
+	return m
 }
 
 func seal(key [32]byte, kind byte, m message) []byte {

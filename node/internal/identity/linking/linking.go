@@ -1,14 +1,14 @@
 // Package linking sets up a user's account on another node, without an admin. The old node
 // shows a one-time code. With that and the password, the new node fetches the user key and the
-// history from it over the live bus, so that no relay stores either. See PROTOCOL.md. Start
-// with [New], which returns the [Service].
+// history from it over the live bus, so that no relay stores either. A visit needs no code, and
+// fetches a certificate for a few days in place of the key. See PROTOCOL.md. Start with [New],
+// which returns the [Service].
 package linking
 
 import (
 	"context"
 	"log/slog"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -58,6 +58,14 @@ type Deps struct {
 	Published func()                     // the home has something for the mesh
 	Now       func() time.Time
 	Log       *slog.Logger
+
+	Tokens        credentials.Source
+	Visits        func() bool                 // the policy allows them
+	MayTry        func(identity.UserID) error // refuses a user who is locked out
+	EndVisit      func(identity.UserID)       // ends a visitor's sessions
+	ConfirmedTime func() (time.Time, bool)    // false unless it is certain enough to erase keys by
+	// Hold unlocks a user's keys until release is called, or for longer if they are logged in.
+	Hold func(identity.UserID, func() (*users.Session, error)) (s *users.Session, release func(), err error)
 }
 
 // A Service has at most one outgoing and one incoming link for each hosted user, in memory.
@@ -66,11 +74,16 @@ type Service struct {
 	searches *rate.Limiter
 	running  sync.WaitGroup
 
+	visits  *rate.Limiter
+	guesses guessLimits
+
 	mu       sync.Mutex
 	stopped  bool
 	outgoing map[identity.UserID]*outgoing
 	incoming map[identity.UserID]*incoming
 	jobs     int
+
+	receptions map[cascade.Topic]context.CancelFunc
 }
 
 type outgoing struct {
@@ -88,15 +101,20 @@ type incoming struct {
 func New(d Deps) *Service {
 	return &Service{
 		node: d, searches: rate.NewLimiter(rate.Every(searchEvery), searchBurst),
+		visits: rate.NewLimiter(rate.Every(visitEvery), visitBurst), receptions: map[cascade.Topic]context.CancelFunc{},
 		outgoing: map[identity.UserID]*outgoing{}, incoming: map[identity.UserID]*incoming{},
 	}
 }
 
-// Run ends all links when ctx ends.
+// Run answers visitors' nodes, and ends all links when ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	<-ctx.Done()
+	s.node.Bus.OnForeignTopic(visitPrefix(s.node.Bus.Self()), s.receive)
+	s.node.endVisits(ctx)
 	s.mu.Lock()
 	s.stopped = true
+	for _, stop := range s.receptions {
+		stop()
+	}
 	for _, o := range s.outgoing {
 		o.stop()
 	}
@@ -132,11 +150,11 @@ func (s *Service) NewCode(user identity.UserID, password []byte) (wire.LinkCode,
 	if !ok {
 		return wire.LinkCode{}, chat.ErrLocked
 	}
-	if archives, _ := session.Archived(context.Background()); slices.ContainsFunc(archives, func(a chat.Archived) bool { return a.Self }) {
-		return wire.LinkCode{}, &chat.Plain{Text: "an archive user stays on the archive's node", Is: chat.ErrRole}
+	if _, visiting := s.node.Home.VisitEnd(user); visiting {
+		return wire.LinkCode{}, chat.ErrVisiting
 	}
-	if len(s.node.Roster.Devices(user)) >= maxDevices {
-		return wire.LinkCode{}, &chat.Plain{Text: "you have 16 devices, which is the limit; end one first", Is: chat.ErrState}
+	if err := s.node.mayAddDevice(context.Background(), session, maxDevices); err != nil {
+		return wire.LinkCode{}, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -248,11 +266,13 @@ func (s *Service) copyHistory(ctx context.Context, c *client, user identity.User
 
 // Status reports the progress of a user's linking.
 func (s *Service) Status(user identity.UserID) (status wire.LinkStatus) {
+	visitEnd, _ := s.node.Home.VisitEnd(user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if in := s.incoming[user]; in != nil {
 		status = in.status
 	}
+	status.VisitEnds = wire.At(visitEnd)
 	if o := s.outgoing[user]; o != nil {
 		status.Outgoing = o.status()
 	}

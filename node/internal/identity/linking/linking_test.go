@@ -36,7 +36,7 @@ func (*testSource) allowed() error                             { return nil }
 func (*testSource) register(identity.DeviceID, []byte) error   { return nil }
 func (*testSource) Chunk(context.Context, int) ([]byte, error) { return nil, nil }
 
-func (*testSource) grant(_ context.Context, password []byte) (*grant, error) {
+func (*testSource) grant(_ context.Context, password []byte, _ message) (*grant, error) {
 	time.Sleep(2 * firstRetry) // a slow board, so that the request is repeated
 	if string(password) != "right" {
 		return nil, chat.ErrPassword

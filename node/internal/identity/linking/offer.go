@@ -6,6 +6,7 @@ import (
 	"crypto/hpke"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 // A source is the account that an offer gives away.
 type source interface {
 	allowed() error
-	grant(ctx context.Context, password []byte) (*grant, error)
+	grant(ctx context.Context, password []byte, attempt message) (*grant, error)
 	register(device identity.DeviceID, revocation []byte) error
 	Next(files bool) ([]byte, error)
 	NextInAES(ctx context.Context) ([]byte, error)
@@ -33,6 +34,10 @@ type offer struct {
 	member *cascade.Member
 	frames chan cascade.Frame
 
+	life      time.Duration // of an unused or spent code
+	signature []byte        // of a visit's key, by this node
+	ended     func()        // is called by run, once or more, when the source is no longer needed
+
 	// Only run uses these.
 	password []byte              // while the code is unused, if it was made with the password
 	seed     [32]byte            // of the SPAKE2 secrets
@@ -45,13 +50,30 @@ type offer struct {
 	state string
 }
 
-func newOffer(bus *cascade.Bus, s source, password []byte) (o *offer, err error) {
-	o = &offer{source: s, password: password, state: wire.LinkWaiting, verdicts: map[[32]byte][]byte{}}
+func offerOf(s source, life time.Duration) (o *offer, err error) {
+	o = &offer{source: s, life: life, ended: func() {}, state: wire.LinkWaiting, verdicts: map[[32]byte][]byte{}}
 	rand.Read(o.seed[:])
-	if o.key, err = hpke.MLKEM768X25519().GenerateKey(); err != nil {
+	o.key, err = hpke.MLKEM768X25519().GenerateKey()
+	return o, err
+}
+
+func newOffer(bus *cascade.Bus, s source, password []byte) (*offer, error) {
+	o, err := offerOf(s, codeLife)
+	if err != nil {
 		return nil, err
 	}
-	o.code = codeOf(o.key.PublicKey().Bytes())
+	o.code, o.password = codeOf(o.key.PublicKey().Bytes()), password
+	o.member, o.frames, err = join(bus, o.code)
+	return o, err
+}
+
+func newVisitOffer(bus *cascade.Bus, topic cascade.Topic, s source, node identity.PrivateKey) (*offer, error) {
+	o, err := offerOf(s, searchTime)
+	if err != nil {
+		return nil, err
+	}
+	signature := node.Sign(identity.DomainVisit, slices.Concat(topic[:], o.key.PublicKey().Bytes()))
+	o.code, o.signature = codeOfTopic(topic), signature[:]
 	o.member, o.frames, err = join(bus, o.code)
 	return o, err
 }
@@ -92,8 +114,9 @@ func (o *offer) advance(to string) bool {
 func (o *offer) run(ctx context.Context) {
 	defer o.member.Leave()
 	defer o.forgetPassword()
+	defer o.ended()
 	defer o.advance(wire.LinkFailed)
-	end := time.NewTimer(codeLife)
+	end := time.NewTimer(o.life)
 	defer end.Stop()
 	for {
 		select {
@@ -102,15 +125,21 @@ func (o *offer) run(ctx context.Context) {
 		case <-end.C:
 			return
 		case f := <-o.frames:
+			wasCopying := o.status() == wire.LinkCopying
 			reply := o.answer(ctx, f.Data)
 			if o.status() != wire.LinkWaiting {
 				o.forgetPassword()
+			}
+			if wasCopying && o.status() != wire.LinkCopying {
+				o.ended()
 			}
 			if reply == nil {
 				continue
 			}
 			if reply[0] == kindCall+1 && o.status() == wire.LinkCopying {
 				end.Reset(codeLife)
+			} else if wasCopying != (o.status() == wire.LinkCopying) {
+				end.Reset(o.life)
 			}
 			_ = o.member.Send(cascade.Frame{To: f.Origin, Data: reply}) // if it is dropped, the request is repeated
 		}
@@ -124,7 +153,7 @@ func (o *offer) answer(ctx context.Context, frame []byte) []byte {
 		}
 	}
 	if m, ok := open(o.code.key(), kindHello, frame); ok {
-		reply := message{Key: o.key.PublicKey().Bytes()}
+		reply := message{Key: o.key.PublicKey().Bytes(), Proof: o.signature}
 		if len(o.password) > 0 && len(m.Share) == shareSize {
 			reply.Share, reply.Data = o.exchangeWith(m.Share).share, m.Share
 		}
@@ -155,7 +184,7 @@ func (o *offer) redeem(ctx context.Context, m message) []byte {
 		return refuse(refusedCode)
 	}
 	password, proof := o.passwordOf(attempt, key)
-	switch grant, err := o.source.grant(ctx, password); {
+	switch grant, err := o.source.grant(ctx, password, attempt); {
 	case errors.Is(err, chat.ErrPassword):
 		o.verdicts[key] = refuse(refusedPassword)
 		if len(o.verdicts) >= maxGuesses {
@@ -198,7 +227,7 @@ func (o *offer) passwordOf(attempt message, session [32]byte) (password, proof [
 
 // call runs an operation once, and returns a piece of its result.
 func (o *offer) call(ctx context.Context, m message) message {
-	err := o.source.allowed()
+	err := o.source.allowed() // after a visit's last call it may fail, which changes no final state
 	if err == nil && m.Seq > o.seq && o.status() == wire.LinkCopying {
 		o.seq = m.Seq
 		o.result, err = o.perform(ctx, m)

@@ -29,7 +29,7 @@ type phisher struct {
 	got chan []byte
 }
 
-func (p *phisher) grant(_ context.Context, password []byte) (*grant, error) {
+func (p *phisher) grant(_ context.Context, password []byte, _ message) (*grant, error) {
 	p.got <- bytes.Clone(password)
 	return &grant{}, nil
 }

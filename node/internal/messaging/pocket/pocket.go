@@ -71,6 +71,10 @@ func (s *Service) ConditionsChanged() { s.alerts.wake() }
 // Routes returns the endpoints of this package.
 func (s *Service) Routes() (t httpd.Table) {
 	apps, location := httpd.PerItem("phone-apps"), httpd.PerItem("location")
+	t.Handle("GET /v1/watch", httpd.Active, httpd.JSON(s.waiting)).Describe(httpd.Doc{
+		Summary: "List alerts without content", Response: wire.Watch{},
+		Text: "Returns the same as `PUT /v1/watch`, and starts no watch.",
+	})
 	t.Handle("PUT /v1/watch", httpd.Active, httpd.JSON(s.watch), httpd.PerItem("watch")).Describe(httpd.Doc{
 		Summary: "Stay on watch, and list alerts without content", Response: wire.Watch{},
 		Text: "Puts the session on watch for an hour. Returns `locked` and `alerts`, each with `id` and `kind`. A `kind` is " +
@@ -122,7 +126,12 @@ func (s *Service) Routes() (t httpd.Table) {
 }
 
 func (s *Service) watch(r *httpd.Request) (any, error) {
-	out := wire.Watch{Locked: r.Logins.Watch(r, s.offBy(r.User, "watch") == ""), Alerts: []wire.Alert{}, Silent: s.silent != nil && s.silent()}
+	r.Logins.Watch(r, s.offBy(r.User, "watch") == "")
+	return s.waiting(r)
+}
+
+func (s *Service) waiting(r *httpd.Request) (any, error) {
+	out := wire.Watch{Locked: r.Logins.PageLocked(r), Alerts: []wire.Alert{}, Silent: s.silent != nil && s.silent()}
 	list, err := s.alerts.of(r.Context(), r.Caller)
 	for _, a := range list {
 		out.Alerts = append(out.Alerts, a.Alert)

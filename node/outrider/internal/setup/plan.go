@@ -44,6 +44,7 @@ type plan struct {
 	Harden         bool   `json:"-" toml:"harden"`      // the page always does
 	MayOperate     bool   `json:"-" toml:"may_operate"` // the founder may; always set by the page
 	Room           string `json:"room" toml:"room"`     // title of a new network's room for everybody; empty for none
+	Visits         bool   `json:"visits" toml:"visits"` // members of a new network can log in at any node
 	Link           string `json:"link" toml:"link"`
 	LinkPassword   string `json:"link_password" toml:"link_password"`
 	Backup         string `json:"-" toml:"backup"` // a file beside the plan

@@ -18,14 +18,17 @@ const operatorsGroup = "node-operators"
 
 // firstPolicies returns the policies with which the plan begins a network.
 func (p plan) firstPolicies(founder identity.UserID) (list []rules.NewConfig) {
-	everybody := rules.NewConfig{Group: policy.Default}
+	everybody := rules.NewConfig{Group: policy.Default, Settings: map[string]string{}}
 	if p.Harden {
-		everybody.Settings = map[string]string{"hardened": policy.On}
+		everybody.Settings["hardened"] = policy.On
+	}
+	if p.Visits {
+		everybody.Settings["visits"] = policy.On
 	}
 	if p.Room != "" {
 		everybody.NetworkRooms = []string{p.Room}
 	}
-	if p.Harden || p.Room != "" {
+	if len(everybody.Settings) > 0 || p.Room != "" {
 		list = append(list, everybody)
 	}
 	if p.MayOperate {
