@@ -42,7 +42,7 @@ func (p *Page) Login(name, password string) error {
 	if err := p.Fill("#login-password", password); err != nil {
 		return err
 	}
-	if err := p.Press(kb.Enter); err != nil {
+	if err := errors.Join(p.Focus("#login-password"), p.Press(kb.Enter)); err != nil {
 		return err
 	}
 	err := p.Wait("the outcome of the login", `document.querySelector('#app:not([hidden]) #shell') || document.querySelector('#login-error')?.textContent`)

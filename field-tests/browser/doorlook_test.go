@@ -36,7 +36,7 @@ var doorScreens = []screen{
 	doorAt("restore", "restore", `document.querySelector('#door-sheet-words')`),
 	doorAt("invitation", "invitation", `document.querySelector('#invitation-scan')`),
 	doorAt("link", strings.Repeat("J5JDEMZTGQ", 60), `document.querySelector('#door-link')`),
-	doorAt("broken", "something", `document.querySelector('.notice') && !document.querySelector('#door-link')`),
+	doorAt("broken", "something", `document.querySelector('.notice:not(.sos-waits)') && !document.querySelector('#door-link')`),
 	doorAt("account", "account", `document.querySelector('#door-sheet-form')`),
 	{"sheet", func(st *stage) {
 		st.must(st.Fill("#door-own", password))

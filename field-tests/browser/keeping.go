@@ -18,6 +18,11 @@ func (p *Page) WaitKept() error {
 	return p.Wait("what the browser keeps", `document.querySelector('#app:not([hidden]) .composer[data-kept]')`)
 }
 
+// WaitStored waits until the phone's store has loaded all that the node has.
+func (p *Page) WaitStored() error {
+	return p.Wait("the phone's store", `(await import(new URL('keep/mirror.mjs', document.querySelector('script[type=module]').src))).mirror.complete`)
+}
+
 // cachedFiles counts the files in the newest cache. It pauses first, because counting slows an installation.
 const cachedFiles = `new Promise((r) => setTimeout(r, 200)).then(() => caches.keys())
 	.then(async (names) => names.length && (await (await caches.open(names.at(-1))).keys()).length)`

@@ -313,14 +313,11 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/admin/calls.mjs" {
 			code = strings.ReplaceAll(code, "sessionStorage.", "") // half of a token, for this tab
 		}
-		if name == "static/admin/printed.mjs" {
-			code = strings.ReplaceAll(code, "localStorage.", "") // that the node's card was printed
+		if name == "static/lib/local.mjs" {
+			code = strings.ReplaceAll(code, "localStorage.", "") // the device's choices and its job
 		}
 		if name == "static/watch/load.mjs" {
 			code = strings.ReplaceAll(code, "sessionStorage.", "") // that this tab is on watch
-		}
-		if name == "static/place/own.mjs" {
-			code = strings.ReplaceAll(code, "localStorage.", "") // that this device is the one to follow
 		}
 		if name == "static/place/bearing.mjs" {
 			code = strings.ReplaceAll(code, "localStorage.", "") // the unit and the north of bearings

@@ -434,6 +434,6 @@ func TestP02LandingPageTellsAPhoneWhatToDo(t *testing.T) {
 	must(t, p.Click("#door-have-code"))
 	must(t, p.Wait("the way to a code", `document.querySelector('#door-code')`))
 	must(t, p.Show(secure+"c/#J5JDE", "a link that is cut short", `document.querySelector('#door-link')`))
-	must(t, p.Show(secure+"c/#something", "what is no link", `document.querySelector('.notice')?.innerText.includes('incomplete')`))
+	must(t, p.Show(secure+"c/#something", "what is no link", `document.querySelector('.notice:not(.sos-waits)')?.innerText.includes('incomplete')`))
 	must(t, box.Stop())
 }

@@ -88,7 +88,7 @@ func (h handset) writeDownPhrase() string {
 
 // finishChecklist does what is left after an invitation, and ends in the chats.
 func (h handset) finishChecklist(phrase string) {
-	h.Shows("#checklist", "1 of 5 done")
+	h.Shows("#checklist", "1 of 7 done")
 	h.Tap("#start-name", "")
 	h.submit("rename", "node-name", "Truck 1")
 	h.Shows("#start-name", "Done")
@@ -124,7 +124,7 @@ func (h handset) finishChecklist(phrase string) {
 	h.Judge("checklist-phrase")
 	h.submit("root", "sheet-words", phrase)
 	h.submit("again", "again-password", scenario.AdminPassword)
-	h.Shows("#checklist", "5 of 5 done")
+	h.Shows("#checklist", "5 of 7 done")
 	h.Judge("checklist-done")
 	h.Tap("#start-chats", "")
 }

@@ -209,7 +209,7 @@ func TestFromBoxedNodesWithPhonesOnly(t *testing.T) {
 		},
 		func() { phrase = alice.writeDownPhrase() },
 		func() {
-			alice.Shows("#checklist", "0 of 5 done")
+			alice.Shows("#checklist", "0 of 7 done")
 			alice.Judge("checklist")
 			forBob, forCarol, forDave = alice.invite("bob"), alice.invite("carol"), alice.invite("dave")
 		},

@@ -76,6 +76,10 @@ func (s *Server) start(pageLock time.Duration) {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
+		if r.URL.Path == "/v1/session/remember" { // it has no store of tokens
+			http.Error(w, `{"error":{"code":"policy"}}`, http.StatusForbidden)
+			return
+		}
 		served.ServeHTTP(w, r)
 	})
 	s.running.Store(p)

@@ -48,7 +48,8 @@ func TestADayOfOneUser(t *testing.T) {
 	write(s, "#compose", "The ridge is clear")
 	s.Judge("day-away")
 	reloadAway(s)
-	write(s, "#away-text", "Coming back")
+	s.Must(s.WaitKept())
+	write(s, "#compose", "Coming back")
 	bob.Run("send", "carol", "--precedence", "flash", "Return to the vehicle")
 
 	// Afternoon: back. All of it goes by itself and in order, and the alert is there.

@@ -16,11 +16,12 @@ func TestLanguageIsHeldWithTheNodeAway(t *testing.T) {
 	s.Must(s.Open(net.URL + "/?lang=uk"))
 	login(s, alice)
 	pageIsHeld(s)
+	hasStore(alice, s, true)
 	net.leave()
 	stored(s)
 	rig.Eval[bool](s, `setTimeout(() => location.reload()), true`)
 	words := lang.Of("uk").Page
-	s.Shows("#away", words.Plain("login.down"))
+	s.Shows("#banner", words.Plain("banner.down"))
 	title := func(code string) string {
 		return rig.Eval[string](s, `import(`+module("map/lang/"+code+".mjs")+`).then((m) => m.default['map.title'], () => 'not held')`)
 	}

@@ -177,8 +177,9 @@ func pageIsHeld(s rig.Screen) {
 func reloadAway(s rig.Screen) {
 	s.TB.Helper()
 	stored(s)
-	rig.Eval[bool](s, `setTimeout(() => location.reload()), true`)
-	s.Shows("#away", "The node does not answer")
+	rig.Eval[bool](s, `window.before = true, setTimeout(() => location.reload()), true`)
+	s.Must(s.Wait("the new page", `!window.before`))
+	s.Shows("#away, #banner", "The node does not answer")
 }
 
 // inbox returns what stands in a person's chat with somebody.

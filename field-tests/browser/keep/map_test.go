@@ -72,7 +72,6 @@ func TestMapUploadGoesOnWhereItStopped(t *testing.T) {
 	alice.Kill()
 	upTo.Store(2 * part)
 	rig.Must(t, alice.Up(alice.Ctx))
-	login(s, alice)
 	reaches(2 * part)
 
 	t.Log("after a reload the file is chosen again")

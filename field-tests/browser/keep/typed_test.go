@@ -65,28 +65,29 @@ func TestNothingTypedIsLost(t *testing.T) {
 	exactly(bob, "alice", "first", "one", "two", "three")
 	closeTab(other)
 
-	// The page opens out of reach, shows no mail, and takes a message and a draft.
+	// The page opens out of reach, and takes a message and a draft.
 	pageIsHeld(s)
 	net.leave()
 	write(s, "#compose", "four")
 	reloadAway(s)
-	s.Shows("#away-kept", "1 draft or message")
-	if shown := rig.Eval[string](s, `document.body.innerText`); strings.Contains(shown, "four") || strings.Contains(shown, "bob") {
-		t.Errorf("without the node the page shows %q", shown)
-	}
-	write(s, "#away-text", "five")
-	s.Must(s.Fill("#away-text", "and then"))
+	s.Shows(".waits", "four")
+	write(s, "#compose", "five")
+	s.Must(s.Fill("#compose", "and then"))
 	s.Judge("away")
 	net.back()
 	hasDraft(s, "and then")
 	exactly(bob, "alice", "first", "one", "two", "three", "four", "five")
 
-	// The node restarts. What its user wrote goes after the login; what anybody may have written asks.
-	alice.Kill()
+	// What its user wrote goes after the login. What release 4 let anybody write without one asks.
+	net.leave()
 	write(s, "#compose", "six")
-	reloadAway(s)
-	write(s, "#away-text", "planted")
-	rig.Must(t, alice.Up(alice.Ctx))
+	holds(alice, s, "an entry of release 4", `const store = await import(`+module("keep/store.mjs")+`), {sealerFor} = await import(`+module("keep/seal.mjs")+`);
+		const [owner] = [...(await store.list('')).values.keys()].find((key) => /^[0-9a-f]{64}\/r\//.test(key)).split('/');
+		const entry = {kind: 'text', to: location.hash.slice('#/chats/'.length), at: Date.now(), text: 'planted', stamp: 'of another session'};
+		return store.tryWrite([{key: owner + '/r/planted', value: sealerFor(owner)('planted', new TextEncoder().encode(JSON.stringify(entry)))}])`)
+	alice.Run("lock")
+	net.back()
+	s.Shows("#login", "Unsent until you log in: 1")
 	login(s, alice)
 	s.Must(s.WaitMessage("six"))
 	s.Shows(".waits", "while nobody was logged in")
@@ -200,6 +201,7 @@ func hasParts(s rig.Screen) bool {
 func TestStorageHasNoPlainText(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)
+	alice.Admin("config", "push", "default", "--offline-plain", "off") // or the phone's store would have the key beside it
 	for _, host := range []string{"127.0.0.1", plainHost} {
 		net := newWiFi(alice)
 		bob.Run("send", "alice", "QZ-mail at "+host)
@@ -316,7 +318,7 @@ func TestServiceWorkerIsInstalledAfterALostRequest(t *testing.T) {
 	net := newWiFi(alice)
 	var failed atomic.Bool
 	net.with(func(w http.ResponseWriter, r *http.Request) bool {
-		if strings.HasSuffix(r.URL.Path, "/keep/away.mjs") && !failed.Swap(true) { // only the worker loads it while the node answers
+		if strings.HasSuffix(r.URL.Path, "/cameras/cameras.mjs") && !failed.Swap(true) { // only the worker loads it here
 			w.WriteHeader(http.StatusBadGateway)
 			return true
 		}

@@ -72,7 +72,6 @@ func TestUploadGoesOnWhereItStopped(t *testing.T) {
 	}
 	upTo.Store(1 << 40)
 	rig.Must(t, alice.Up(alice.Ctx))
-	login(s, alice)
 	if _, got := received(bob, "alice", "survey.bin"); !bytes.Equal(got, data) {
 		t.Errorf("bob has %d other bytes", len(got))
 	}

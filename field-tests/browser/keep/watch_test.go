@@ -66,13 +66,6 @@ func closeDialog(s rig.Screen) {
 	s.Lacks("dialog", "")
 }
 
-func remember(s rig.Screen) {
-	s.TB.Helper()
-	openMore(s, "watch")
-	confirm(s, "remember", scenario.UserPassword)
-	s.Shows("#remember-forget", "")
-}
-
 func TestWatchSoundsForEveryLoss(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)
@@ -91,7 +84,8 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 	}
 	listens()
 	pageIsHeld(s)
-	remember(s)
+	openMore(s, "watch")
+	s.Shows("#watch-toggle", "")
 	judge(s, "watch-dialog")
 	s.Must(s.Click("#watch-toggle"))
 	s.Shows("#watch-status", "On watch")
@@ -130,7 +124,7 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 	powerCut()
 	bob.Run("send", "alice", "-p", "immediate", "QZ bridge")
 	s.Shows("#alert", "QZ bridge")
-	holds(alice, s, "the lock", `return (await fetch('/v1/session/lock', {method: 'POST', headers: {'X-Outrider': '1'}})).ok`)
+	holds(alice, s, "the lock", lockPage)
 	s.Shows("#login #watch-alarm", "IMMEDIATE waiting")
 	powerCut()
 	sounds(s, "FLASH waiting", flashRhythm, func() { bob.Run("send", "alice", "-p", "flash", "QZ cover") })
@@ -148,77 +142,6 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 	sounds(s, "Logged out", lostRhythm, func() { alice.Run("lock", "--all") })
 	s.Tap("#watch-leave", "")
 	s.Must(s.Wait("the end of the watch", `felt.awake.released && !document.querySelector('#watch')`))
-}
-
-func TestRecentChatsAreReadableOffline(t *testing.T) {
-	t.Parallel()
-	alice, bob := rig.Two(t)
-	net := newWiFi(alice)
-	bob.Run("send", "alice", "QZ-order")
-	s := phone(alice, net.URL, "bob")
-	s.Must(s.WaitMessage("QZ-order"))
-	pageIsHeld(s)
-	remember(s)
-	const passphrase = "four words for offline"
-	s.Must(s.Fill("#remember-passphrase", scenario.UserPassword+" and more"))
-	confirm(s, "remember", scenario.UserPassword)
-	s.Shows("#remember .error", "password")
-	judge(s, "offline-passphrase")
-	s.Must(s.Fill("#remember-passphrase", passphrase))
-	confirm(s, "remember", scenario.UserPassword)
-	s.Lacks("#remember-passphrase", "")
-	closeDialog(s)
-	bob.Run("send", "alice", "--burn", "1h", "QZ-burns")
-	s.Shows("#nav-badge", "")
-	bob.Run("send", "alice", "QZ-change")
-	holds(alice, s, "the copy", `const {state} = await import(`+module("model.mjs")+`); return !!state.recent?.(state.conversations[0].id)?.some((m) => m.text === 'QZ-change')`)
-	store := `(await import(` + module("keep/store.mjs") + `))`
-	holds(alice, s, "a key of release 3", `await `+store+`.tryWrite([{key: 'offline-key', value: 1}]); return true`)
-	net.leave()
-	reloadAway(s)
-	holds(alice, s, "no key of release 3", `return !await `+store+`.read('offline-key')`)
-	for _, plain := range []string{"QZ-", passphrase, scenario.UserPassword} {
-		if finds(s, plain) {
-			t.Errorf("the storage has %q", plain)
-		}
-	}
-	confirm(s, "offline", scenario.UserPassword)
-	s.Shows("#away .error", "wrong")
-	judge(s, "offline-locked")
-	confirm(s, "offline", passphrase)
-	s.Shows("#banner", "Showing chats saved")
-	openChat(s, "bob")
-	s.Must(s.WaitMessage("QZ-order"))
-	s.Must(s.WaitMessage("QZ-change"))
-	s.Lacks("#messages", "QZ-burns")
-	s.Must(s.Fill("#compose", "Wilco"))
-	s.Tap(".composer .send", "")
-	s.Shows("#waiting", "Wilco")
-	judge(s, "offline-chat")
-	net.back()
-	bob.Has("alice", "Wilco")
-
-	hasCopy := func(want string) {
-		t.Helper()
-		holds(alice, s, "a copy: "+want, `return !!await (await import(`+module("keep/recent.mjs")+`)).stored() === `+want)
-	}
-	hasCopy("true")
-	alice.Run("lock")
-	hasCopy("false")
-	login(s, alice)
-	hasCopy("true")
-	alice.Admin("config", "push", "default", "--offline-chats", "off")
-	hasCopy("false")
-
-	t.Log("a logout that the node has missed still ends the session")
-	s.Must(s.Go("#/more"))
-	s.Shows("#lock", "")
-	net.leave()
-	s.Tap("#lock", "")
-	s.Shows("#away", "The node does not answer")
-	net.back()
-	s.Shows("#login-submit", "")
-	holds(alice, s, "no session", `return (await fetch('/v1/session')).status === 401`)
 }
 
 func TestPhoneAppIsConnectedAndEndedOnThePage(t *testing.T) {

@@ -22,6 +22,7 @@ func TestEventsOfRoomsFetchNoList(t *testing.T) {
 	alice.Poll("the list at the login, and when the events begin", func() (bool, error) { return lists() >= 2, nil })
 	bob.Run("send", "alice", "hello")
 	p.Shows("#chat-list", "hello")
+	p.Must(p.WaitStored())
 	before := lists()
 
 	bob.Run("group", "create", "Convoy", "alice")

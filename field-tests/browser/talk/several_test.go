@@ -50,6 +50,7 @@ func TestSeveralMessagesAndTheWholeChat(t *testing.T) {
 	alice.hasUnread("bob", 0)
 	p.Shows(".chat-head .back", "1 unread message")
 
+	p.Must(p.WaitStored())
 	before := p.lists()
 	bob.send("alice", "Use the ford 300 m north of it. The water is knee deep, the ground is firm.")
 	bob.send("alice", "Over")

@@ -3,18 +3,20 @@ import { h, replace } from './lib/dom.mjs';
 import { icon } from './lib/icons.mjs';
 import { preferredLanguage, setLanguage, t } from './lib/i18n.mjs';
 import * as api from './lib/api.mjs';
+import { recall, retain } from './lib/local.mjs';
+import { claimPhone, LOGGED_OUT, waitingSOS } from './lib/myphone.mjs';
 import * as lock from './lock.mjs';
 import * as model from './model.mjs';
 import { keep, keepModules } from './ui/keeping.mjs';
-import { login } from './ui/login.mjs';
+import { login, VISIT_MS } from './ui/login.mjs';
 import { announce } from './ui/parts.mjs';
 import { shell } from './ui/shell.mjs';
-import { duty, setLogin, setWatch, superviseDuty } from './watch/load.mjs';
+import { duty, setLogin, setOwner, setWatch, superviseDuty } from './watch/load.mjs';
 
 const FIRST_PAUSE_MS = 500;
 const LAST_PAUSE_MS = 8000;
 const SILENT_MS = 4000; // out of reach, a request fails only when its time is over
-const LOCKED = ['page_locked', 'locked', 'suspended', 'sso_required', 'keys_erased', 'returned']; // codes of the node, but for the last
+const LOCKED = ['page_locked', 'locked', 'suspended', 'sso_required', 'keys_erased', 'visit_ended', 'returned']; // codes of the node, but for the last
 
 const app = document.getElementById('app'); // the screens; stays, hidden, while somebody logs in again
 const gate = document.getElementById('gate'); // the login
@@ -24,11 +26,12 @@ let asking = false;
 async function start() {
   await setLanguage(preferredLanguage(location.search, navigator.languages ?? []));
   model.whenGone(() => ask({ again: true }));
+  api.afterEachCall(noteOutcome);
   superviseDuty();
   const slow = setTimeout(showAway, SILENT_MS);
   const session = await currentSession();
   clearTimeout(slow);
-  if (await outdated() || model.state.me) return; // with the offline copy open, the model follows the node
+  if (await outdated() || model.state.me) return; // with the phone's store open, the model follows the node
   if (session?.reauthenticate) await lock.now();
   if (session && !session.reauthenticate) await enter(session);
   else await ask({ again: false });
@@ -38,13 +41,14 @@ async function start() {
 async function currentSession() {
   for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(pause * 2, LAST_PAUSE_MS)) {
     try {
-      const session = await api.session();
-      if (!session.remembered || !await keepModules().then((k) => k.recent.loggedOut(), () => false)) return session;
+      const session = recall(LOGGED_OUT) ? null : await api.session();
+      if (session && !await loggedOutByRelease4(session)) return session;
       await api.logout(); // the node has missed it
+      retain(LOGGED_OUT, '');
       return null;
     } catch (e) {
       if (e.status === 401) {
-        if (navigator.serviceWorker?.controller) dropCopy(e.code); // a first visit has none
+        retain(LOGGED_OUT, '');
         return null;
       }
       showAway();
@@ -53,12 +57,16 @@ async function currentSession() {
   }
 }
 
+const loggedOutByRelease4 = async (session) => session.remembered && !session.phone && keepModules().then((k) => k.phone.hasLogoutNote(), () => false);
+
 function showAway() {
   if (model.state.me || document.getElementById('away')) return;
   const card = h('div', { class: 'login-card', id: 'away' }, h('header', { class: 'brand' }, icon('mesh', 'brand-mark'), h('h1', t('app.name'))),
-    h('p', { class: 'notice', role: 'status' }, icon('warn'), h('span', t('login.down'))));
+    waitingSOS(), h('p', { class: 'notice', role: 'status' }, icon('warn'), h('span', t('login.down'))));
   replace(gate, h('main', { class: 'login' }, card));
-  import('./keep/away.mjs').then((m) => m.away(card, (copy) => enter(copy.session, { copy }))).catch(() => {}); // only a service worker has it now
+  gate.toggleAttribute('data-away', true);
+  const show = (copy) => model.state.me || enter(copy.session, { copy });
+  keepModules().then((k) => k.offerStored(card, show, true)).catch(() => {}); // only a service worker has it now
 }
 
 /** A page that the service worker gave gives way to the node's, if that is another by now. */
@@ -71,20 +79,25 @@ async function outdated() {
   return true;
 }
 
-/** Erases the offline copy if the node has ended the session, not just locked it. */
-function dropCopy(why) {
-  if (why === 'no_session' || (why !== 'page_locked' && LOCKED.includes(why))) keepModules().then((k) => k.recent.erase(), () => {});
+const endsSession = (e) => e?.status === 401 && ['no_session', ...LOCKED].includes(e.code) && e.code !== 'page_locked';
+let confirming = false;
+
+/** Notes whether the node answers. Erases the phone's store if the node has ended the session, not just locked it. */
+async function noteOutcome(error) {
+  gate.toggleAttribute('data-away', Boolean(error) && api.isAway(error));
+  if (!endsSession(error) || confirming || !(keep || duty.owner || navigator.serviceWorker?.controller)) return; // a first visit has no store
+  confirming = true;
+  const ended = await api.session().then(() => false, endsSession); // the request may have had a cookie that a login has replaced
+  confirming = false;
+  if (!ended) return;
+  setOwner('');
+  keepModules().then((k) => k.phone.erase(), () => {});
 }
 
-/** Logs in at the node, or opens the offline copy if the node does not answer. */
-async function signIn(name, password) {
-  try {
-    return { session: await api.login(name, password), password };
-  } catch (e) {
-    const copy = e.code === 'unreachable' && await keep?.recent.unlock(password);
-    if (!copy) throw e;
-    return { session: copy.session, copy };
-  }
+async function signIn(name, password, { visits, signal }) {
+  const session = await api.login(name, password, signal);
+  if (visits && !signal) api.call('POST', '/linking/visit/renew', { body: { password }, quiet: true, signal: AbortSignal.timeout(VISIT_MS) }).catch(() => {}); // the next login tries again
+  return { session, claim: claimPhone(password) };
 }
 
 /** Hides the screens and asks for the password. What was typed is kept. left: nobody has touched the page. */
@@ -92,8 +105,11 @@ async function ask({ again, left = false, code = '' }) {
   if (asking) return;
   asking = true;
   lock.unwatch();
+  const wasPhone = Boolean(duty.owner);
+  if (model.forbidden('watch')) setOwner('');
   setLogin('locked');
-  keep?.pause(Boolean(duty.user));
+  keep?.pause(Boolean(duty.watcher));
+  const unsent = [...model.state.unsent.values()].reduce((sum, n) => sum + n, 0);
   document.querySelectorAll('dialog[open]').forEach((d) => d.close());
   app.hidden = true;
   gate.hidden = false;
@@ -101,38 +117,53 @@ async function ask({ again, left = false, code = '' }) {
   announce(''); // it may name a sender
   const back = again && model.state.me !== null;
   const why = !back ? '' : left ? 'page_locked' : code || await api.session().then(() => '', (e) => e.code);
-  dropCopy(why);
   if (!['', 'page_locked', 'returned', 'unreachable'].includes(why)) setLogin('ended');
-  if (LOCKED.includes(why)) { // nothing that can be read stays behind the login
+  if (LOCKED.includes(why) || (wasPhone && why === 'no_session')) { // nothing that can be read stays behind the login
     keep?.lock();
     model.lock();
     frame?.leave();
     frame = null;
     replace(app);
   }
-  const asked = login(gate, signIn, { again: back, why, user: back ? model.state.me.name : '' });
-  if (duty.user) document.activeElement?.blur(); // a phone's keyboard would hide the alarms
+  const asked = new Promise((resolve) => {
+    login(gate, signIn, { again: back, why, unsent, user: back ? model.state.me.name : '' }).then(resolve);
+    const card = gate.querySelector('.login-card');
+    const offer = (k) => k.offerStored(card, (copy) => resolve({ session: copy.session, copy }), false);
+    if (navigator.serviceWorker?.controller || keep) keepModules().then(offer).catch(() => {});
+  });
+  if (duty.watcher || (duty.owner && matchMedia('(pointer: coarse)').matches)) document.activeElement?.blur(); // a phone's keyboard would hide the alarms
   superviseDuty();
   const { session, ...how } = await asked;
   asking = false;
   await enter(session, how);
 }
 
-async function enter(session, { password, copy } = {}) {
+async function enter(session, { claim, copy } = {}) {
   const other = model.state.me && model.state.me.id !== session.user_id;
   if (other) location.hash = '#/chats';
-  if (duty.user !== session.user_id) setWatch('');
+  if (duty.watcher !== session.user_id) setWatch('');
   lock.watch(session, ({ left }) => ask({ again: true, left }));
   lock.onLeaving(() => (model.state.policy ? model.state.policy.switches?.settings?.reauthenticate : session.reauthenticate), () => ask({ again: true, code: 'returned' }));
   const begun = model.begin(session, copy?.shown);
-  openKept({ password, keys: copy?.keys });
+  openKept({ claim, keys: copy?.keys });
   frame ??= shell(app, { onlanguage, onlogout });
   frame.render();
   gate.hidden = true;
   replace(gate);
   app.hidden = false;
-  setLogin('open');
-  await begun.catch(() => {}); // the stream keeps trying and the banner says so
+  const owns = session.phone || (claim && duty.owner === session.user_id); // after a claim, keep/mirror.mjs corrects it
+  setLogin('open', owns ? session.user_id : '');
+  await begun.catch(fillFromStore).catch(() => {}); // the stream keeps trying and the banner says so
+}
+
+/** For a node that has gone away between the session and the chats. A store with a passphrase needs a reload. */
+async function fillFromStore() {
+  const { me } = model.state;
+  const wanted = (copy) => copy.session.user_id === me.id && !asking && model.state.me === me && !model.state.conversations;
+  const copy = !model.state.conversations && await (await keepModules()).openStored('', wanted);
+  if (!copy) return;
+  model.begin(copy.session, copy.shown);
+  openKept({ keys: copy.keys });
 }
 
 /** Opens what the browser keeps for the user. */
@@ -159,7 +190,10 @@ async function onlanguage(code) {
 /** Ends the session and loads the page anew, so that nothing of the user is left in memory. */
 async function onlogout() {
   setWatch('');
-  await Promise.all([keep?.logout(), model.logout()]);
+  setOwner('');
+  retain(LOGGED_OUT, '1');
+  const [, heard] = await Promise.all([keep?.logout(), model.logout()]);
+  if (heard) retain(LOGGED_OUT, '');
   location.hash = '';
   location.reload();
 }

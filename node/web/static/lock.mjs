@@ -69,7 +69,7 @@ export function unwatch() {
   onVisibilityChange = () => {};
 }
 
-document.addEventListener('click', (e) => { toAccount = e.target instanceof Element && e.target.closest('a[href$="#account"]') !== null; });
+document.addEventListener('click', (e) => { toAccount = e.target instanceof Element && e.target.closest('a[href$="#account"], a[href$="#sheet"]') !== null; });
 document.addEventListener('visibilitychange', () => onVisibilityChange());
 // Timers fire late after the device has slept, so check as soon as the page is visible again.
 document.addEventListener('visibilitychange', () => { if (!document.hidden) checkIdle(); });

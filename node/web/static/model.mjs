@@ -4,6 +4,7 @@
 // Screens import this module; its parts are in model/.
 import * as api from './lib/api.mjs';
 import { stream } from './lib/events.mjs';
+import { now } from './lib/i18n.mjs';
 import { drop, dropMessage, onMessage, takeRow } from './model/messages.mjs';
 import { refresh, refreshers, soon } from './model/refresh.mjs';
 import { conversationIn } from './model/rows.mjs';
@@ -25,13 +26,14 @@ let live = null;
 let poll = 0;
 let statusTimer = 0;
 
-/** Takes the session of an answer and starts to follow the node. An offline copy is shown until it answers. */
+/** Takes the session of an answer and starts to follow the node. A copy from the phone's store is shown until it answers. */
 export async function begin(session, copy) {
   if (state.me && state.me.id !== session.user_id) forget();
   state.me = { id: session.user_id, name: session.name };
   if (copy) Object.assign(state, copy, { connection: 'down' });
   changed('session');
-  await refresh().finally(follow); // a node that went away meanwhile is followed too: it comes back
+  if (copy) follow();
+  else await refresh().finally(follow); // a node that went away meanwhile is followed too: it comes back
 }
 
 /** Drops everything that belongs to a user. */
@@ -58,10 +60,10 @@ export function halt() {
   poll = 0;
 }
 
-export const logout = async () => {
+export const logout = () => {
   halt();
   api.whenSessionGone(() => {}); // what is still on its way finds no session, and that is meant
-  await api.logout().catch(() => {}); // the next load repeats it for a remembered session
+  return api.logout().then(() => true, () => false); // the next load repeats one that the node has missed
 };
 
 // ---- following the node ----------------------------------------------------
@@ -85,24 +87,36 @@ function setConnection(value) {
   changed('connection');
 }
 
-function onOpen() {
+function onOpen(resumed = false) {
   clearInterval(poll);
   poll = 0;
   state.copiedAt = null;
   setConnection('live');
   api.reportClock().catch(() => {}); // the node works without it
   refresh().catch(() => {}); // covers whatever the gap swallowed
-  tell('reset', {});
+  tell('reset', { resumed }); // if it cannot resume, the node sends 'reset' too
 }
 
 // The times that the page holds are by the old clock, so an emergency would look expired.
 api.whenClockSteps(() => { if (live && state.connection === 'live') onOpen(); });
 
 function onDown() {
-  if (state.connection === 'live') setConnection('connecting');
+  if (state.connection === 'live') {
+    state.copiedAt = new Date(now()).toISOString();
+    setConnection('connecting');
+  }
   if (poll) return;
-  const tick = () => refresh().then(() => { if (poll) setConnection('polling'); }, (e) => {
-    if (poll && e.code === 'unreachable') setConnection('down'); // without poll, the stream has reopened since
+  const answers = () => { // without poll, the stream has reopened since
+    if (!poll) return;
+    if (state.connection === 'down') poke();
+    state.copiedAt = new Date(now()).toISOString();
+    setConnection('polling');
+  };
+  const tick = () => refresh().then(answers, (e) => {
+    if (!poll) return;
+    state.nodeLocked = e.code === 'storage_locked';
+    setConnection('down');
+    changed('status');
   });
   poll = setInterval(tick, POLL_MS);
   tick();
@@ -117,6 +131,7 @@ export const reconnect = () => { if (live) follow(); };
 /** Shows the node as down before the stream has timed out. */
 export function unreachable() {
   if (!live || state.connection === 'down') return;
+  state.copiedAt ??= new Date(now()).toISOString();
   setConnection('down');
   follow();
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { CHATS, excerpt, MESSAGES, withMessage } from '../static/keep/excerpt.mjs';
+import { excerpt, MAX_MESSAGES, newest, withMessage } from '../static/keep/excerpt.mjs';
 import { Alarms, Contact, PROBE_LIMIT_MS, TICK_MS } from '../static/watch/alarms.mjs';
 
 /** Plays five minutes. respond gives a probe's outcome and delay. Returns the first loss and its time. */
@@ -47,16 +47,16 @@ test('an alarm repeats until silenced, and sounds again for a new cause', () => 
   assert.deepEqual([901000, 911000].map((now) => alarms.update([gps], now)), [gps, gps]);
 });
 
-test('the offline copy has nothing that burns or has expired, not even as a quote', () => {
+test('the store has nothing that burns or has expired, not even as a quote', () => {
   const gone = [{ id: 'b', text: 'secret', burn_s: 5 }, { id: 'e', text: 'secret', expires: new Date(1000).toISOString() }];
   const replies = ['a', 'b', 'e'].map((id) => ({ id: `re ${id}`, reply_to: { id, text: 'secret' } }));
-  const copy = excerpt({ conversations: [{ id: 'c', last: gone[0] }], recent: { c: [{ id: 'a', text: 'edited' }, ...replies, ...gone], left: gone } }, 1000);
-  assert.doesNotMatch(JSON.stringify(copy), /secret/);
-  assert.deepEqual(copy.recent.c.map((m) => m.reply_to?.text), [undefined, 'edited', undefined, undefined]);
+  const chat = excerpt([{ id: 'a', text: 'edited' }, ...replies, ...gone], 1000);
+  assert.doesNotMatch(JSON.stringify(chat), /secret/);
+  assert.deepEqual(chat.map((m) => m.reply_to?.text), [undefined, 'edited', undefined, undefined]);
 });
 
-test('the offline copy is bounded and ordered', () => {
-  const many = Array.from({ length: 100 }, (_, i) => ({ id: String(i), place: String(100 + i) }));
-  assert.deepEqual([...many, ...many].reverse().reduce(withMessage, []), many.slice(-MESSAGES));
-  assert.equal(excerpt({ conversations: many, recent: {} }, 0).conversations.length, CHATS);
+test('the store is bounded and ordered', () => {
+  const many = Array.from({ length: 300 }, (_, i) => ({ id: String(i), place: String(100 + i) }));
+  assert.deepEqual([...many, ...many].reverse().reduce(withMessage, []), many.slice(-MAX_MESSAGES));
+  assert.deepEqual([0, 4, 7, 100].map((chars) => newest([111, 222, 333], chars)), [[], [333], [222, 333], [111, 222, 333]]);
 });

@@ -4,6 +4,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { addWords, preferredLanguage, setLanguage, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
+import { waitingSOS } from '../lib/myphone.mjs';
 import { accessScreen } from './access.mjs';
 import { adminsScreen } from './admins.mjs';
 import { call, get, is, keep, session, signed } from './calls.mjs';
@@ -71,7 +72,7 @@ function showShell({ network, roles }) {
   replace(root, h('div', { class: 'shell' },
     h('header', { class: 'top admin-top' }, h('p', h('span', { class: 'strong' }, named(network)), ' ', h('span', { class: 'quiet' }, t('admin.title'))),
       h('a', { class: 'icon-button', id: 'to-chats', href: `/${location.search}`, 'aria-label': t('admin.chats'), title: t('admin.chats') }, icon('chats')),
-      button(t('admin.logout'), logOut, { kind: 'quiet', sign: 'logout', id: 'logout' })),
+      button(t('admin.logout'), logOut, { kind: 'quiet', sign: 'logout', id: 'logout' }), waitingSOS()),
     h('nav', { class: 'nav', 'aria-label': t('nav.label') }, [...SCREENS, MORE].map((s, i) => h('a', { class: i >= PHONE_TABS && s !== MORE ? 'nav-item far' : 'nav-item', id: `nav-${s.id}`, href: `#${s.id}` },
       h('span', { class: 'nav-icon' }, icon(s.sign)), h('span', t(`admin.nav.${s.id}`))))),
     h('div', { class: 'panes' }, h('main', { class: 'main', id: 'main' })),
@@ -91,12 +92,13 @@ function showLogin(why = '') {
   const secure = isSecureContext;
   replace(root, h('main', { class: 'login' }, h('div', { class: 'login-card stack' },
     h('header', { class: 'brand' }, icon('key', 'brand-mark'), h('h1', 'Outrider'), h('p', { class: 'login-where' }, t('admin.title'))),
-    why ? notice(why) : null,
+    waitingSOS(), why ? notice(why) : null,
     secure ? proofForm('login', t('login.submit'), async (proof) => {
       const sessionInfo = await signed('/admin/session', {}, proof);
       keep(sessionInfo.token);
       showShell(sessionInfo);
     }) : notice(t('error.tls_required')),
+    h('a', { class: 'button quiet', id: 'new-admin', href: `/c/${location.search}#admin` }, t('admin.admins.make_here')),
     h('a', { class: 'button quiet', href: `/${location.search}` }, t('admin.chats')))));
   document.getElementById('login-password')?.focus();
 }

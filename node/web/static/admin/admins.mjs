@@ -12,7 +12,7 @@ import { archiveWarnings } from './successor.mjs';
 
 const phraseField = () => h('textarea', { id: 'sheet-words', rows: 4, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' });
 
-const showAddAdmin = () => sheet(t('admin.admins.add')).show(h('p', t('admin.admins.add.about')), handbookLink('admins#add-an-admin'));
+export const showAddAdmin = () => sheet(t('admin.admins.add')).show(h('p', t('admin.admins.add.about')), handbookLink('admins#add-an-admin'));
 
 /**
  * Asks for the root key's recovery phrase and removes an admin. A dry run first lists what the

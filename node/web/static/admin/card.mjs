@@ -2,11 +2,11 @@
 // The printed card that tells people how to reach a node: Wi-Fi, address and certificate fingerprint.
 import { h, replace } from '../lib/dom.mjs';
 import { fullTime, t } from '../lib/i18n.mjs';
+import { CARD_PRINTED, retain } from '../lib/local.mjs';
 import { label } from '../lib/text.mjs';
 import { get, session } from './calls.mjs';
 import { printKey, qr } from './paper.mjs';
 import { act, actions, field, line, live, named, notice, quiet, sheet } from './parts.mjs';
-import { noteCardPrinted } from './printed.mjs';
 
 /** @typedef {{ urls: string[] | null, fingerprint: string, wifi?: string, wifi_password?: string }} Card */
 /** @typedef {import('./nodes.mjs').ListedNode} ListedNode */
@@ -40,7 +40,7 @@ function editor(s, n, card) {
     if (mine !== turn) return;
     replace(preview, page);
     const printButton = printKey(s, [page.cloneNode(true)]);
-    if (n.self) printButton.addEventListener('click', noteCardPrinted);
+    if (n.self) printButton.addEventListener('click', () => retain(CARD_PRINTED, 'printed'));
     replace(print, actions(printButton));
   };
   draw();

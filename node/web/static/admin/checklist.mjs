@@ -1,16 +1,17 @@
 // @ts-check
-// The checklist on which setup ends. Every tick but the card's is derived from the node's state.
+// The checklist on which setup ends. The ticks come from the node's state, but for the card and the
+// backup: only this browser knows that those have reached a printer or a phone.
 import { h } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import { idleSeconds } from '../lib/idle.mjs';
-import { confirmPhrase } from './admins.mjs';
+import { BACKUP_SAVED, CARD_PRINTED, recall } from '../lib/local.mjs';
+import { confirmPhrase, showAddAdmin } from './admins.mjs';
 import { get, mayAll } from './calls.mjs';
 import { showCard } from './card.mjs';
 import { inviteOne } from './invite.mjs';
 import { showRename } from './nodes.mjs';
 import { act, actions, card, done, field, form, line, live, mend, quiet, row, rows, screen, sheet } from './parts.mjs';
-import { cardPrinted } from './printed.mjs';
 
 /** Maps are listed only to users, so this needs the same browser's login to the web app. */
 async function hasMap() {
@@ -22,7 +23,8 @@ async function load() {
   const [{ nodes }, { people }, admins, { configs }] = await Promise.all(['/nodes', '/network/people', '/network/admins', '/policy'].map(get));
   const { id, name } = nodes.find((/** @type {{ self: boolean }} */ n) => n.self);
   const room = configs.some((/** @type {{ network_rooms?: string[] }} */ c) => c.network_rooms?.length);
-  return { node: { id, name, self: true, ended: false }, people, room, rootHere: admins.root_here, map: await hasMap(), printed: cardPrinted() };
+  const fullAdmins = admins.admins.filter((/** @type {{ role: string, removed: boolean }} */ a) => a.role === 'full' && !a.removed).length;
+  return { node: { id, name, self: true, ended: false }, people, room, rootHere: admins.root_here, fullAdmins, map: await hasMap(), printed: Boolean(recall(CARD_PRINTED)), saved: Boolean(recall(BACKUP_SAVED)) };
 }
 
 function offerRoom() {
@@ -35,7 +37,7 @@ function offerRoom() {
 }
 
 /** @param {Awaited<ReturnType<typeof load>>} state */
-function paint({ node, people, room, rootHere, map, printed }) {
+function paint({ node, people, room, rootHere, fullAdmins, map, printed, saved }) {
   const items = [
     { id: 'name', sign: 'node', ticked: !node.id.startsWith(node.name) || node.name.length < 8, open: () => showRename(node) }, // an unnamed node goes by the start of its ID
     { id: 'invite', sign: 'people', ticked: people.length > 1, open: () => inviteOne(people) },
@@ -43,6 +45,8 @@ function paint({ node, people, room, rootHere, map, printed }) {
     { id: 'map', sign: 'map', ticked: map, open: `/${location.search}#/map/layers` },
     { id: 'card', sign: 'qr', ticked: printed, open: () => showCard(node) },
     { id: 'phrase', sign: 'key', ticked: !rootHere, open: rootHere ? confirmPhrase : '#admins' },
+    { id: 'admin', sign: 'shield', ticked: fullAdmins > 1, open: showAddAdmin },
+    { id: 'backup', sign: 'download', ticked: saved, open: `/${location.search}#/node` },
   ];
   return h('div', { class: 'stack', id: 'checklist' },
     quiet(t('admin.start.count', { done: items.filter((item) => item.ticked).length, all: items.length })),

@@ -6,7 +6,7 @@ export const SECTIONS = {
   features: ['files', 'location', 'map', 'audio', 'video', 'atak', 'guests'],
   messages: ['quick-answer', 'tag', 'max-lifetime', 'max-file', 'keep-days', 'confirm-within', 'form'],
   privacy: ['read-receipts', 'typing', 'last-seen', 'previews', 'links', 'keep-tracks'],
-  logins: ['password-change', 'reauthenticate', 'remember-browsers', 'offline-chats', 'watch', 'phone-apps', 'password-length', 'password-classes', 'lockout-after', 'login-text', 'login-logo'],
+  logins: ['password-change', 'reauthenticate', 'remember-browsers', 'offline-chats', 'offline-plain', 'visits', 'watch', 'phone-apps', 'password-length', 'password-classes', 'lockout-after', 'login-text', 'login-logo'],
   nodes: ['may-operate', 'may-erase', 'require-lock'],
   tak: ['tak-team', 'tak-role', 'tak-callsign', 'tak-channel', 'tak-maps', 'tak-pref'],
 };
@@ -24,7 +24,7 @@ export const DEFAULT_GROUP = 'default';
 /** Stands for all groups in an address. It is no valid name of a group. */
 export const ALL_GROUPS = '_all';
 
-const NETWORK_WIDE = ['hardened', 'archive-absent', 'release-key', 'sso-provider', 'login-text', 'login-logo'];
+const NETWORK_WIDE = ['hardened', 'archive-absent', 'offline-plain', 'visits', 'release-key', 'sso-provider', 'login-text', 'login-logo'];
 const NAMED_PEOPLE = ['bots', 'may-erase', 'may-operate'];
 
 /** Reports whether the form of a group has an option. @type {(group: string, option: string) => boolean} */

@@ -6,7 +6,6 @@ import { until } from '../lib/i18n.mjs';
 import { listen, on, state } from '../model.mjs';
 import { answered, changed, happen } from '../model/state.mjs';
 import { liveKey } from '../model/threads.mjs';
-import { confirmFetched } from './fetched.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 /**
@@ -117,7 +116,7 @@ export function follow() {
   const messages = startLoader('message', async () => (await call('GET', '/alerts')).messages, applyMessage);
   const emergencies = startLoader('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, applyMapObject);
   const reloadAll = () => { messages.soon(); emergencies.soon(); };
-  const stops = [messages.stop, emergencies.stop, confirmFetched(pending),
+  const stops = [messages.stop, emergencies.stop,
     // While the page polls, it receives no events, so reload whenever the conversations change.
     on('conversations', () => { if (state.connection === 'polling') reloadAll(); }),
     listen((type, data) => {

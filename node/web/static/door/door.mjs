@@ -3,9 +3,10 @@
 // then taken out of the address. Nothing of it is sent by the browser itself.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
+import { phoneChoice, rememberPhone } from '../lib/myphone.mjs';
 import { chooseLanguage, say } from './words.mjs';
 import { call } from './calls.mjs';
-import { away, field, form, mend, newPassword, screen } from './forms.mjs';
+import { away, enter, field, form, mend, newPassword, screen } from './forms.mjs';
 import { invitationForm } from './invitation.mjs';
 import { changePassword, ending, hardened } from './remaining.mjs';
 
@@ -16,8 +17,6 @@ function show(...parts) {
   replace(root, screen(...parts));
   root.querySelector('#invitation-scan, #setup-scan, input:not([hidden]), textarea:not([readonly])')?.focus();
 }
-
-const enter = () => location.replace('/');
 
 /** A code is typed; then whom it is for is shown, and a password is chosen. */
 function askCode(code = '') {
@@ -42,11 +41,11 @@ function askPassword(code, about) {
       about.new_key ? h('div', { id: 'door-newkey' }, h('p', { class: 'notice' }, icon('warn'), h('span', say('code.newkey'))),
         h('label', { class: 'check', for: 'door-agree' }, agree, h('span', say('code.agree')))) : null,
       h('input', { type: 'text', autocomplete: 'username', value: about.name, hidden: true, readOnly: true }),
-      ...password.fields,
+      ...password.fields, phoneChoice(),
     ], async () => {
       if (about.new_key && !agree.checked) throw mend(say('code.must_agree'));
       await call('POST', '/codes/redeem', { code, password: password.value(), new_key: about.new_key });
-      enter();
+      await enter(password.value());
     }));
 }
 
@@ -55,9 +54,9 @@ function askSheet() {
   const words = h('textarea', { id: 'door-sheet-words', rows: 5, autocapitalize: 'none', autocorrect: 'off', spellcheck: 'false', maxlength: 1000 });
   const password = newPassword('');
   show(say('restore.title'),
-    form('door-form', say('password.set'), [h('p', { class: 'quiet' }, say('restore.intro')), field('door-sheet-words', say('restore.label'), words), ...password.fields], async () => {
+    form('door-form', say('password.set'), [h('p', { class: 'quiet' }, say('restore.intro')), field('door-sheet-words', say('restore.label'), words), ...password.fields, phoneChoice()], async () => {
       await call('POST', '/recovery/restore', { words: words.value, password: password.value() });
-      enter();
+      await enter(password.value());
     }),
     h('div', { class: 'door-more' }, away('door-login', say('login'), '/')));
 }
@@ -86,7 +85,7 @@ function showLink(frame) {
 }
 
 /** For who is logged in: another password, and a recovery sheet. */
-async function showAccount() {
+async function showAccount(onlySheet) {
   const me = await call('GET', '/session').catch(() => null);
   if (!me) {
     show(say('account.title'), h('p', { class: 'notice' }, icon('key'), h('span', say('account.login_first'))), h('div', { class: 'door-more' }, away('door-login', say('login'), '/')));
@@ -107,10 +106,11 @@ async function showAccount() {
   const own = secret('door-own');
   const sheet = h('div', { id: 'door-sheet' });
   show(say('account.title'),
-    form('door-form', say('account.change'), [h('h2', { class: 'door-noprint' }, say('account.change')), field('door-old', say('account.old'), old), ...password.fields,
+    onlySheet ? null : form('door-form', say('account.change'), [h('h2', { class: 'door-noprint' }, say('account.change')), field('door-old', say('account.old'), old), ...password.fields,
       h('label', { class: 'check', for: 'door-end-all' }, endAll, h('span', say('account.end_all'))), ends,
       h('label', { class: 'check', for: 'door-end-sheet' }, seen, h('span', say('account.end_sheet'))), done], async () => {
       outcome.textContent = await changePassword({ old: old.value, password: password.value(), end_all: endAll.checked, end_sheet: seen.checked });
+      if (me.phone) await rememberPhone(password.value()).catch(() => {}); // the change has ended that; the next login renews it too
       await listEnding();
       done.hidden = false;
     }),
@@ -135,8 +135,9 @@ function route() {
   } else if (at === 'invitation') show(say('invitation.title'), invitationForm(''));
   else if (at === 'restore') askSheet();
   else if (at === 'sso') import('./sso.mjs').then((m) => m.signOn(show));
+  else if (at === 'admin') import('./newadmin.mjs').then((m) => m.askRootPhrase(show));
   else if (at === 'config') import('./config.mjs').then((m) => m.askLink(show));
-  else if (at === 'account') showAccount();
+  else if (at === 'account' || at === 'sheet') showAccount(at === 'sheet');
   else if (at === '' || at === 'code') askCode();
   else {
     history.replaceState(null, '', location.pathname + location.search);

@@ -2,6 +2,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { has as ofPage, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
+import { claimPhone, waitingSOS } from '../lib/myphone.mjs';
 import { withoutCommands } from '../lib/text.mjs';
 import { has, say } from './words.mjs';
 
@@ -14,7 +15,7 @@ export function field(id, label, input, hint) {
 /** A screen: its name and what is on it. */
 export function screen(title, ...children) {
   return h('main', { class: 'login' }, h('div', { class: 'login-card' },
-    h('header', { class: 'brand' }, icon('mesh', 'brand-mark'), h('h1', 'Outrider'), h('p', { class: 'login-where' }, title)), ...children));
+    h('header', { class: 'brand' }, icon('mesh', 'brand-mark'), h('h1', 'Outrider'), h('p', { class: 'login-where' }, title)), waitingSOS(), ...children));
 }
 
 /** A form whose action is run with the button held down; what it throws is shown. label may be a function. */
@@ -78,6 +79,12 @@ export function newPassword(words) {
     return first.value;
   };
   return { fields, value };
+}
+
+/** Opens the web app after a login with this password. */
+export async function enter(password) {
+  await claimPhone(password); // if it fails, the session is an ordinary one
+  location.replace('/');
 }
 
 /** A button that is a link inside this page. */

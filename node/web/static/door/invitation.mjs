@@ -2,8 +2,9 @@
 // Accepting an invitation: scan it, type its password, choose one's own.
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
+import { phoneChoice } from '../lib/myphone.mjs';
 import { call } from './calls.mjs';
-import { away, field, form, mend, newPassword } from './forms.mjs';
+import { away, enter, field, form, mend, newPassword } from './forms.mjs';
 import { say } from './words.mjs';
 
 const LINK = /\/c\/#(J5JD|T1I)/;
@@ -47,7 +48,7 @@ export function invitationFields(link) {
       throw cause;
     });
   };
-  return { invitation: [link ? null : source, field(words.id, say('invitation.password'), words)], account: [...password.fields, team, newKey], check, submit };
+  return { invitation: [link ? null : source, field(words.id, say('invitation.password'), words)], account: [...password.fields, phoneChoice(), team, newKey], check, submit };
 }
 
 /** The form that creates the invited person's account on this node, and logs in. @param {string} link */
@@ -56,7 +57,7 @@ export function invitationForm(link) {
   return [
     form('door-form', say('password.set'), [h('p', { class: 'quiet' }, say('invitation.intro', { host: location.hostname })), invitation, account], () => submit(async (values) => {
       await call('POST', '/invitations/accept', values);
-      location.replace('/');
+      await enter(values.password);
     })),
     h('div', { class: 'door-more' }, away('door-have-code', say('link.have_code'), '#code'), away('door-login', say('login'), '/')),
   ];

@@ -4,6 +4,7 @@ import { keep, signed } from '../admin/calls.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { fullTime } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
+import { claimPhone, phoneChoice } from '../lib/myphone.mjs';
 import { call } from './calls.mjs';
 import { MIN_PASSWORD, field, form, mend, newPassword } from './forms.mjs';
 import { codeOf, invitationFields, verbatim } from './invitation.mjs';
@@ -103,6 +104,7 @@ function create(code, atakOption) {
   const [network, name] = ['setup-network', 'setup-name'].map((id) => verbatim(id, { maxlength: 64 }));
   const [admin, again] = ['setup-admin', 'setup-admin-again'].map((id) => verbatim(id, { type: 'password' }));
   const room = h('input', { type: 'checkbox', id: 'setup-room', checked: true });
+  const visits = h('input', { type: 'checkbox', id: 'setup-visits' });
   const password = newPassword('');
   const required = (/** @type {HTMLInputElement} */ input) => {
     if (!input.value.trim()) throw mend(say('setup.names'));
@@ -113,11 +115,11 @@ function create(code, atakOption) {
     count: CREATE_STEPS,
     steps: [{
       title: say('setup.step.network'),
-      fields: [field(network.id, say('setup.network'), network), option(room, say('setup.room')), atakOption],
+      fields: [field(network.id, say('setup.network'), network), option(room, say('setup.room')), option(visits, say('setup.visits')), atakOption],
       check: () => required(network),
     }, {
       title: say('setup.step.account'),
-      fields: [field(name.id, say('invitation.name'), name), hint(say('setup.account.about')), password.fields],
+      fields: [field(name.id, say('invitation.name'), name), hint(say('setup.account.about')), password.fields, phoneChoice()],
       check: () => call('POST', '/setup/check', { code, action: 'create', ...founder() }),
     }, {
       title: say('setup.step.admin'),
@@ -126,7 +128,7 @@ function create(code, atakOption) {
         if ([...admin.value].length < MIN_PASSWORD || admin.value !== again.value) throw mend(say('setup.admin.rule'));
       },
     }],
-    submit: (send) => send({ network: required(network), room: room.checked ? say('setup.room.title') : '', admin_password: admin.value, ...founder() }),
+    submit: (send) => send({ network: required(network), room: room.checked ? say('setup.room.title') : '', visits: visits.checked, admin_password: admin.value, ...founder() }),
   };
 }
 
@@ -201,7 +203,7 @@ async function openChecklist(password) {
   location.replace('/admin/#start');
 }
 
-/** Waits until the node has started and, after a join, has met its network. @type {(show: Show, title: string, login: object) => Promise<void>} */
+/** Waits until the node has started and, after a join, has met its network. @type {(show: Show, title: string, login: {user: string, password: string}) => Promise<void>} */
 async function logIn(show, title, login) {
   const status = h('p', { class: 'notice', id: 'setup-status', role: 'status' }, say('setup.starting'));
   show(title, status);
@@ -211,4 +213,5 @@ async function logIn(show, title, login) {
     if (why === 'busy' && status.textContent !== say('setup.waiting')) replace(status, say('setup.waiting'));
     await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
   }
+  await claimPhone(login.password);
 }

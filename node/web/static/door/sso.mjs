@@ -1,8 +1,9 @@
 // @ts-check
 // Single sign-on: confirm a code at the identity provider, then give the password of one's keys.
 import { h, replace } from '../lib/dom.mjs';
+import { phoneChoice } from '../lib/myphone.mjs';
 import { call } from './calls.mjs';
-import { away, explain, field, form, newPassword } from './forms.mjs';
+import { away, enter, explain, field, form, newPassword } from './forms.mjs';
 import { say } from './words.mjs';
 
 /** @typedef {(title: string, ...parts: unknown[]) => void} Show */
@@ -30,8 +31,8 @@ export async function signOn(show) {
 function askPassword(show, id, who) {
   const own = h('input', { id: 'door-password', type: 'password', autocomplete: 'current-password', maxlength: 1000 });
   const password = who.new ? newPassword('') : { fields: [field(own.id, say('account.old'), own)], value: () => own.value };
-  show(say('sso.title'), form('door-form', who.new ? say('password.set') : say('code.next'), [h('p', say('sso.password', { name: who.name })), ...password.fields], async () => {
+  show(say('sso.title'), form('door-form', who.new ? say('password.set') : say('code.next'), [h('p', say('sso.password', { name: who.name })), ...password.fields, phoneChoice()], async () => {
     await call('POST', '/sso/finish', { id, password: password.value() });
-    location.replace('/');
+    await enter(password.value());
   }), back());
 }

@@ -1,9 +1,8 @@
 // @ts-check
-// Entry point of keep/, which ensures that nothing typed or attached is lost: it stores drafts and
-// unsent messages encrypted in the browser, and installs the service worker. It is loaded after the
-// login, together with the photo and voice note modules, so that all of them work while the node is
-// unreachable. The "shelf" (shelf.mjs) is that encrypted storage, and a "net" is a push-to-talk
-// channel.
+// Entry point of keep/: the phone's store (mirror.mjs), the drafts and unsent messages on the
+// "shelf" (shelf.mjs), and the service worker. It is loaded after the login, together with the photo
+// and voice note modules, so that all of them work while the node is unreachable. A "net" is a
+// push-to-talk channel.
 import * as api from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
@@ -19,13 +18,17 @@ import { endRecording, recorder } from '../voice/record.mjs';
 import * as drafts from './drafts.mjs';
 import * as files from './files.mjs';
 import { glyph } from './looks.mjs';
+import * as mirror from './mirror.mjs';
+import { offer } from './offers.mjs';
 import * as outbox from './outbox.mjs';
-import * as recent from './recent.mjs';
+import * as phone from './phone.mjs';
 import { rows } from './rows.mjs';
 import * as shelf from './shelf.mjs';
 
 export { prepare } from './looks.mjs';
-export { recent };
+export { offerStored } from './away.mjs';
+export { openStored } from './mirror.mjs';
+export { phone };
 export { addText } from './outbox.mjs';
 
 const RETRY_MS = 3000;
@@ -38,9 +41,9 @@ let listenedWhileLocked = false; // push-to-talk stayed on in watch mode
 /**
  * Opens the browser's stored data for the user who has logged in, and starts the outbox.
  * @param {string} user
- * @param {{password?: string, keys?: recent.Keys}} [how] the password of a login, or the keys from the offline copy
+ * @param {{claim?: Promise<{code?: string} | null>, keys?: phone.Keys}} [how] the outcome of a login's choice "This is my phone", or the keys from the phone's store
  */
-export async function open(user, { password, keys } = {}) {
+export async function open(user, { claim, keys } = {}) {
   sessionCount++;
   const session = sessionCount;
   if (shelf.holder.user && shelf.holder.user !== user) {
@@ -53,7 +56,7 @@ export async function open(user, { password, keys } = {}) {
   slots.file = (m, card) => folder(m, card) ?? player(m) ?? photo(m, card) ?? previewed(m, card());
   changed('thread');
   installAfter(WORKER_AFTER_MS);
-  recent.begin(password);
+  if (keys) mirror.start(keys);
   if (keys) await shelf.open(keys);
   while (session === sessionCount) {
     const storageKey = await api.call('GET', '/keep', { user }).catch(() => null);
@@ -63,7 +66,13 @@ export async function open(user, { password, keys } = {}) {
     // Store the record of the push-to-talk audio that was heard while the page was locked.
     if (storageKey && session === sessionCount && listenedWhileLocked) saveNets(true);
     if (storageKey && session === sessionCount) resumeNets();
-    if (storageKey) return;
+    if (storageKey) {
+      const refusal = await claim;
+      if (session !== sessionCount) return;
+      mirror.start(storageKey);
+      offer(user, refusal ?? null);
+      return;
+    }
     await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
   }
 }
@@ -74,7 +83,7 @@ export function pause(onWatch = false) {
   endRecording();
   listenedWhileLocked = onWatch && kept.on.length > 0;
   if (!listenedWhileLocked) pauseNets();
-  recent.pause();
+  mirror.stop();
   drafts.save();
   outbox.pause();
 }
@@ -89,7 +98,7 @@ export function lock() {
 /** Ends the session. Stored entries stay encrypted for the user's next login. */
 export function logout() {
   pause();
-  return Promise.all([shelf.leave(), recent.logout()]);
+  return phone.logout();
 }
 
 let installTimer = 0;

@@ -35,6 +35,8 @@ export function ownerKeys(secret) {
   return {
     owner: hex(pair.publicKey),
     seal: sealer(ownerSecret, {}),
+    /** Returns a storage key that does not give a name away. @param {string} name */
+    hide: (name) => hex(keyForName(ownerSecret, `name of ${name}`).subarray(0, 16)),
     /**
      * Decrypts a value. Returns null if it is damaged, or was encrypted for another user or name.
      * @param {string} name

@@ -3,15 +3,14 @@
 // encrypted in the browser's storage, and synchronised between tabs.
 //
 // Storage keys, where OWNER is the user's public key: OWNER/r/ID is an entry, OWNER/p/ID/N is part
-// N of its file, and OWNER/n/NAME is a note. "last" names the user for whom entries may be written
-// without a login.
-import { ownerKeys, sealerFor } from './seal.mjs';
+// N of its file, and OWNER/n/NAME is a note.
+import { ownerKeys } from './seal.mjs';
 import * as store from './store.mjs';
 
 /**
  * A draft or an unsent message. `to` is its conversation and `at` its creation time in ms.
- * `unproven` marks an entry that was encrypted without the user's secret, so anyone who held this
- * device may have written it.
+ * `unproven` marks an entry that release 4 or earlier has encrypted without the user's secret, so
+ * anyone who held this device may have written it.
  * @typedef {{kind: string, to: string, at: number, unproven?: boolean} & Record<string, any>} Entry
  */
 
@@ -70,7 +69,7 @@ export async function open({ secret, stamp }) {
   waiting.forEach(([id]) => entries.delete(id));
   unsealed.clear();
   if (waiting.length) change(waiting);
-  store.write([{ key: 'last', value: { owner: keys.owner, stamp } }]);
+  store.write([{ key: 'last', value: null }]); // those releases wrote unproven entries for it
   await read();
 }
 
@@ -80,9 +79,6 @@ export function close() {
   loaded = false;
   for (const id of entries.keys()) if (!unsealed.has(id)) entries.delete(id);
 }
-
-/** Prevents writing in the user's name without a login. Call it at logout. */
-export const leave = () => store.write([{ key: 'last', value: null }]);
 
 /**
  * Atomically sets entries, or removes those given as null. An entry that another tab has removed
@@ -165,18 +161,3 @@ export async function readNote(/** @type {string} */ name) {
 }
 
 export const writeNote = (/** @type {string} */ name, /** @type {any} */ note) => keys && store.tryWrite([{ key: `${keys.owner}/n/${name}`, value: keys.seal(name, encode(note)) }]);
-
-/**
- * Returns the limited access that a page without a login has to the last user's shelf: the number
- * of entries, and a function that writes entries. Returns null if there is no such user.
- */
-export async function slot() {
-  const last = await store.read('last');
-  if (!last) return null;
-  const seal = sealerFor(last.owner);
-  return {
-    count: (await store.list(`${last.owner}/r/`)).values.size,
-    /** @param {[string, Entry | null][]} list */
-    change: (list) => store.write(list.map(([id, e]) => ({ key: `${last.owner}/r/${id}`, value: e && seal(id, encode({ ...e, stamp: last.stamp })) }))).then(() => store.tell({ changed: true })),
-  };
-}

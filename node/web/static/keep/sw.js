@@ -4,8 +4,8 @@
 // asset prefix and the file list; see serviceworker.go.
 const TREE = '@assets/';
 const FILES = ['@files'];
-// The encryption library that seal.mjs loads. It is the only library cached here; the map's
-// libraries are fetched when the map is opened.
+// The encryption library that seal.mjs loads. It is the only library that is installed; the map's
+// libraries are cached when the map is opened.
 const NACL_LIBRARY = '/v/tweetnacl-1.0.3.js';
 const DOCUMENT_TIMEOUT_MS = 4000; // without it, an unreachable node takes minutes to fail
 
@@ -71,7 +71,7 @@ worker.addEventListener('fetch', (/** @type {any} */ e) => {
   const { origin, pathname } = new URL(e.request.url);
   if (e.request.method !== 'GET' || origin !== location.origin) return;
   if (e.request.mode === 'navigate' && pathname === '/') e.respondWith(documentFor(e.request));
-  else if (pathname.startsWith(TREE) || pathname === NACL_LIBRARY) e.respondWith(fileFor(e.request));
+  else if (pathname.startsWith(TREE) || pathname.startsWith('/v/')) e.respondWith(fileFor(e.request));
 });
 worker.addEventListener('notificationclick', (/** @type {any} */ e) => {
   const hash = String(e.notification.data?.hash);

@@ -30,6 +30,15 @@ export function whenClockSteps(fn) {
   onClockStep = fn;
 }
 
+/** Reports whether a request has failed because the node does not run, or is out of reach. */
+export const isAway = (e) => e.code === 'unreachable' || e.code === 'storage_locked';
+
+let onOutcome = () => {};
+/** Sets what is called after each request, with its error or null. @param {(error: any) => void} fn */
+export function afterEachCall(fn) {
+  onOutcome = fn;
+}
+
 /** Tells it for a request that did not go through call. */
 export const sessionGone = () => onSessionGone();
 
@@ -51,7 +60,13 @@ export const headersFor = (user) => ({ Accept: 'application/json', 'X-Outrider':
  * @param {string} path
  * @param {{body?: any, quiet?: boolean, once?: string, last?: boolean, user?: string, signal?: AbortSignal}} [how] signal: ends it in place of the usual limit
  */
-export async function call(method, path, { body, quiet, once, last, user, signal } = {}) {
+export function call(method, path, how = {}) {
+  const outcome = request(method, path, how);
+  outcome.then(() => onOutcome(null), onOutcome);
+  return outcome;
+}
+
+async function request(method, path, { body, quiet, once, last, user, signal }) {
   const [mine, asked] = [sessions, Date.now()];
   const headers = headersFor(user);
   if (once) headers['Idempotency-Key'] = once;
@@ -104,8 +119,9 @@ export const query = (o) => {
 
 export const status = (quiet = false) => call('GET', '/status', { quiet });
 export const session = () => call('GET', '/session', { quiet: true });
-export const login = async (user, password) => {
-  const session = await call('POST', '/session', { body: { user, password }, quiet: true });
+/** With a signal, which limits its time, it is the login of a visitor from another node. */
+export const login = async (user, password, signal) => {
+  const session = await call('POST', signal ? '/linking/visit' : '/session', { body: { user, password }, quiet: true, signal });
   sessions++;
   return session;
 };

@@ -3,6 +3,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { call } from '../lib/api.mjs';
 import { addWords, clock, has, number, t } from '../lib/i18n.mjs';
+import { claimPhone } from '../lib/myphone.mjs';
 import { drawCode } from '../qr/draw.mjs';
 import { rowsOf } from '../qr/library.mjs';
 import { button as anyButton, choice, dialog, errorText, linkButton as anyLink, screenModules, styles } from '../ui/parts.mjs';
@@ -101,6 +102,7 @@ export function redeem() {
     submit.disabled = true;
     try {
       await call('POST', '/linking/redeem', { body: { code: code.value, password: password.value, keep_password: !(consent.checked && warnedOf === code.value) }, quiet: true, signal: AbortSignal.timeout(REDEEM_MS) });
+      await claimPhone(password.value);
       if (el.open) await showCopy(el, body, password.value);
       else location.reload();
     } catch (e) {

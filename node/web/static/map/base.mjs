@@ -1,6 +1,7 @@
 // @ts-check
 // The base map under the grid: map files rendered by MapLibre. It handles no input and is not told
 // any user's position. It only shows the frame (centre, zoom and size) that it is given.
+import { tile } from '../keep/tiles.mjs';
 import { h } from '../lib/dom.mjs';
 import { currentLanguage } from '../lib/i18n.mjs';
 import { renderer } from './libraries.mjs';
@@ -108,7 +109,11 @@ export class Base {
   /** @param {object} options */
   #createMap(options) {
     const { maplibre, pmtiles } = this.#libraries;
-    maplibre.addProtocol('pmtiles', new pmtiles.Protocol().tile); // a new instance forgets failed requests
+    const protocol = new pmtiles.Protocol(); // a new instance forgets failed requests
+    maplibre.addProtocol('pmtiles', async (/** @type {{url: string, type: string}} */ request, /** @type {AbortController} */ abort) => {
+      const data = await tile(request.url, async () => (await protocol.tile(request, abort)).data ?? new Uint8Array());
+      return { data: data.length || request.type !== 'image' ? data : null };
+    });
     try {
       this.#map = new maplibre.Map({
         ...options, container: this.el, interactive: false, attributionControl: false, trackResize: false, fadeDuration: 0, validateStyle: false,

@@ -1,14 +1,13 @@
 // @ts-check
-// The map's data, and how it is kept up to date: people's positions and tracks, shared objects and
-// map files. A Thing is a person or object, prepared for drawing and listing.
-import * as api from '../lib/api.mjs';
+// The map screen's view of the phone's store (keep/picture.mjs): people's positions and tracks, shared
+// objects and map files. A Thing is a person or object, prepared for drawing and listing.
+import { loadFiles, loadObjects, loadPlaces, loadTracks, picture, takeObject } from '../keep/picture.mjs';
 import { now, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
 import { freshness, hasOldFix, isUnplaced } from '../place/age.mjs';
-import { dismissNews, markKnown, news } from '../place/news.mjs';
 import { own, ownPlace, refreshReceiver, refreshShares } from '../place/own.mjs';
-import { followReports, withReports } from '../report/onmap.mjs';
+import { endsReport, reportObject } from '../report/onmap.mjs';
 import { nameText } from '../ui/parts.mjs';
 import { isPlace, middle, ring, way } from './geometry.mjs';
 
@@ -107,37 +106,16 @@ export function ownThing() {
 
 export class Things {
   /**
-   * The newest location messages. null until the node has answered.
-   * @type {any[] | null}
-   */
-  places = null;
-  /**
    * A message opened from its chat, which is shown however old it is.
    * @type {any}
    */
   pinned = null;
-  /** @type {any[]} */
-  tracks = [];
-  /** @type {import('./files.mjs').MapFile[]} */
-  files = [];
-  /**
-   * The user's interrupted map upload.
-   * @type {{name: string, size: number, have: number} | null}
-   */
-  begun = null;
-  unreachable = false;
-  loaded = false;
-  /** @type {Map<string, Thing>} */
-  #objects = new Map();
-  /**
-   * Object events that arrive while the object list is loading.
-   * @type {any[] | null}
-   */
-  #queuedEvents = null;
+  /** @type {any} likewise, the object of a report */
+  #pinnedReport = null;
+  /** @type {WeakMap<object, Thing | null>} by object or report */
+  #prepared = new WeakMap();
+  #asked = false;
   #objectsKnown = false;
-  /** @type {Map<string, number>} */
-  #lastApplied = new Map();
-  #requestCount = 0;
   #placesTimer = 0;
   #tracksTimer = 0;
   #changed;
@@ -152,10 +130,24 @@ export class Things {
       ticks++;
       this.#tick(ticks % SLOW_TICKS === 0);
     }, TICK_MS);
-    const unsubscribe = model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#onEvent(type, data));
-    this.#stop = () => { clearInterval(timer); unsubscribe(); };
-    this.loading = this.ask().then(() => { this.loaded = true; this.#changed(); });
+    const subscriptions = [model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#onEvent(type, data)), model.on('picture', () => this.#changed())];
+    this.#stop = () => { clearInterval(timer); subscriptions.forEach((end) => end()); };
+    const asking = this.ask().then(() => { this.#asked = true; this.#changed(); });
+    this.loading = this.loaded ? Promise.resolve() : asking;
   }
+
+  get places() { return picture.places; }
+
+  get tracks() { return picture.tracks; }
+
+  get files() { return picture.files; }
+
+  get begun() { return picture.begun; }
+
+  get unreachable() { return picture.unreachable; }
+
+  /** Whether all is there that will come. The store must do while the node is away. */
+  get loaded() { return this.#asked || (model.state.connection === 'down' && picture.known.has('objects')); }
 
   leave() {
     this.#stop();
@@ -167,15 +159,14 @@ export class Things {
   /** @type {(type: string, data: any) => void} */
   #onEvent(type, data) {
     const m = data?.message ?? data;
-    followReports(m, (o) => this.take(o));
+    if (this.#pinnedReport && endsReport(m, this.#pinnedReport)) this.#pinnedReport = null;
     if (this.pinned && (m?.id === this.pinned.id || data?.deleted === this.pinned.id)) this.pinned = m.location ? m : null;
     if (this.pinned && m?.location && personKey(m) === personKey(this.pinned) && m.sent > this.pinned.sent) this.pinned = m;
-    if (type === 'object') this.take(data);
-    else if (type === 'reset' || type === 'policy') {
+    if (type === 'reset' || type === 'policy') {
       this.#objectsKnown = false;
       this.ask();
     } else if (type === 'marks' || m?.type === 'location' || this.places?.some((p) => p.id === m?.id)) {
-      this.#placesTimer ||= setTimeout(() => { this.#placesTimer = 0; this.#loadPlaces(); }, DEBOUNCE_MS);
+      this.#placesTimer ||= setTimeout(() => { this.#placesTimer = 0; loadPlaces(); }, DEBOUNCE_MS);
       // The more points the tracks have, the less often they are fetched.
       const points = this.tracks.reduce((n, x) => n + x.points.length, 0);
       this.#tracksTimer ||= setTimeout(() => { this.#tracksTimer = 0; this.askTracks(); }, Math.min(60000, 1000 + 20 * points));
@@ -192,7 +183,7 @@ export class Things {
     else if (slow || own.receiver?.state !== 'off' || own.shares.length > 0) this.#loadShares();
     if (slow) this.askFiles();
     if (slow && !this.#objectsKnown) this.#loadObjects();
-    if (slow && this.places?.length) this.#loadPlaces(); // positions age out without an event
+    if (slow && this.places?.length) loadPlaces(); // positions age out without an event
     if (slow && this.tracks.length) this.askTracks();
     this.#changed();
   }
@@ -201,62 +192,21 @@ export class Things {
     return Promise.all([refreshReceiver(), refreshShares()]);
   }
 
-  /**
-   * Applies a request's response, unless a later response for the same resource has been applied.
-   * @type {(what: string, question: Promise<any>, use: (answer: any) => void) => Promise<void>}
-   */
-  async #load(resource, request, use) {
-    this.#requestCount++;
-    const requestNumber = this.#requestCount;
-    const answer = await request.catch(() => null);
-    if (requestNumber < (this.#lastApplied.get(resource) ?? 0)) return;
-    if (resource === 'places') this.unreachable = !answer;
-    if (answer) {
-      this.#lastApplied.set(resource, requestNumber);
-      use(answer);
-    }
-    this.#changed();
-  }
-
-  #loadPlaces() {
-    return this.#load('places', api.places(), (places) => { this.places = places; });
-  }
-
   askFiles() {
-    return this.#load('files', api.call('GET', '/maps'), ({ maps, begun }) => { [this.files, this.begun] = [maps ?? [], begun ?? null]; });
+    return loadFiles();
   }
 
   askTracks() {
-    const since = new Date(now() - look.trackHours * 3600000).toISOString();
-    return this.#load('tracks', look.trackHours ? api.call('GET', `/tracks?since=${since}`) : Promise.resolve({}), ({ tracks }) => {
-      this.tracks = (tracks ?? []).map((/** @type {any} */ x) => ({ ...x, points: (x.points ?? []).filter(isPlace) }));
-    });
+    return loadTracks(look.trackHours, isPlace);
   }
 
   async #loadObjects() {
-    if (this.#queuedEvents) return;
-    const queuedEvents = /** @type {any[]} */ ([]);
-    this.#queuedEvents = queuedEvents;
-    await this.#load('objects', withReports(api.call('GET', '/objects')), ({ objects }) => {
-      this.#objects.clear();
-      [...objects ?? [], ...queuedEvents].forEach((o) => this.#put(o));
-      for (const id of this.#objects.keys()) markKnown(id);
-      for (const id of news) if (!this.#objects.has(id)) dismissNews(id);
-      this.#objectsKnown = true;
-    });
-    this.#queuedEvents = null;
+    this.#objectsKnown = await loadObjects();
   }
 
   ask() {
     const objects = !this.#objectsKnown || model.state.connection !== 'live';
-    return Promise.all([this.#loadPlaces(), this.askFiles(), this.askTracks(), this.#loadShares(), objects && this.#loadObjects()]);
-  }
-
-  /** @param {any} o */
-  #put(o) {
-    const thing = objectThing(o);
-    if (thing) this.#objects.set(o.id, thing);
-    else this.#objects.delete(o.id);
+    return Promise.all([loadPlaces(), this.askFiles(), this.askTracks(), this.#loadShares(), objects && this.#loadObjects()]);
   }
 
   /**
@@ -264,9 +214,15 @@ export class Things {
    * @param {any} o
    */
   take(o) {
-    this.#queuedEvents?.push(o);
-    this.#put(o);
+    if (o.report) this.#pinnedReport = o;
+    else takeObject(o);
     this.#changed();
+  }
+
+  /** @type {(source: object, toObject?: (source: any) => any) => Thing | null} */
+  #thingOf(source, toObject = (/** @type {any} */ o) => o) {
+    if (!this.#prepared.has(source)) this.#prepared.set(source, objectThing(toObject(source)));
+    return this.#prepared.get(source) ?? null;
   }
 
   /** Returns one thing per sharing device: fresh ones first, then newest first. */
@@ -277,7 +233,11 @@ export class Things {
   }
 
   objects() {
-    return [...this.#objects.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now(), status: hasOldFix(x.object, now()) ? 'lost' : undefined })).sort(byFreshness);
+    const all = [this.#pinnedReport && this.#thingOf(this.#pinnedReport), ...[...picture.reports.values()].map((m) => this.#thingOf(m, reportObject)),
+      ...[...picture.objects.values()].map((o) => this.#thingOf(o))];
+    /** @type {Map<string, Thing>} */
+    const byID = new Map(all.filter(Boolean).map((x) => [x.id, x]));
+    return [...byID.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now(), status: hasOldFix(x.object, now()) ? 'lost' : undefined })).sort(byFreshness);
   }
 }
 

@@ -79,12 +79,13 @@ export function soon(name) {
   }, DEBOUNCE_MS);
 }
 
-/** Reloads all parts that are in use. Rejects if the node is unreachable. */
-export async function refresh() {
+const partsInUse = () => ['conversations', 'users', 'failures', 'status', 'thread', 'calls', 'policy', 'archive', ...['nodes', 'contacts', 'files'].filter((p) => state[p])];
+
+/** Reloads some parts, or all that are in use. Rejects if the node is away. */
+export async function refresh(parts = partsInUse()) {
   if (!state.me) return;
-  const parts = ['conversations', 'users', 'failures', 'status', 'thread', 'calls', 'policy', 'archive', ...['nodes', 'contacts', 'files'].filter((p) => state[p])];
   for (const o of await Promise.allSettled(parts.map((p) => refreshers[p]()))) {
-    if (o.status === 'rejected' && o.reason.code === 'unreachable') throw o.reason;
+    if (o.status === 'rejected' && api.isAway(o.reason)) throw o.reason;
   }
 }
 

@@ -45,8 +45,9 @@ export const blank = () => ({
   drafts: new Map(), // by conversation address; see lib/conversation.mjs
   unsent: new Map(), // by address: the number of messages and files in the outbox
   open: null, // the conversation on the screen
-  recent: null, // a function that returns a chat's messages from the offline copy
-  copiedAt: null, // the offline copy's time, if the page was opened from it
+  stored: null, // a function that returns a chat's messages from the phone's store
+  copiedAt: null, // while the node is away, the time of the last contact
+  nodeLocked: false, // it is away because its storage is locked
 });
 
 export const state = blank();

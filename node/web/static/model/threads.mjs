@@ -13,19 +13,46 @@ const WINDOW_SIZE = 300;
 const SLACK = 50; // extra messages allowed before the window is trimmed
 const MAX_THREADS = 20;
 
+/** @type {WeakSet<Thread>} */
+const awaitingReload = new WeakSet();
+const PATIENCE_MS = 3000; // out of range, a request fails only when its time is over
+
+/** @type {(conversation: string, where: Record<string, string>, limit: number) => Promise<Page>} */
+const fetchPage = (conversation, where, limit) => api.call('GET', `/conversations/${encodeURIComponent(conversation)}/messages?${new URLSearchParams({ ...where, limit: String(limit) })}`);
+
 /**
- * Requests one page of messages. If the node is unreachable, it may return the messages of the
- * browser's offline copy instead.
- * @param {string} conversation
- * @param {Record<string, string>} where
- * @param {number} limit
- * @returns {Promise<Page>}
+ * Returns a chat from the phone's store, or null if that lacks the chat or the place to move to.
+ * @type {(conversation: string, where: Record<string, string>) => Page | null}
  */
-async function fetchPage(conversation, where, limit) {
-  const offlineCopy = () => !where.before && !where.after && state.recent?.(conversation);
-  if (state.connection === 'down' && !state.threads.get(conversation)?.fresh && offlineCopy()) return { messages: offlineCopy() };
-  return api.call('GET', `/conversations/${encodeURIComponent(conversation)}/messages?${new URLSearchParams({ ...where, limit: String(limit) })}`)
-    .catch((e) => (e.code === 'unreachable' && (state.copiedAt || !state.threads.get(conversation)?.fresh) && offlineCopy() ? { messages: offlineCopy() } : Promise.reject(e)));
+function storedPage(conversation, { around, at }) {
+  /** @type {Message[] | undefined} */
+  const messages = at ? undefined : state.stored?.(conversation);
+  const target = messages?.find((m) => (around === 'unread' ? m.unread : m.id === around));
+  return messages && (target || !around || around === 'unread') ? { messages, at: target?.id } : null;
+}
+
+/**
+ * Requests a page, and takes it from the phone's store if the node is away or slow. A late response
+ * then reloads the open conversation.
+ * @type {typeof fetchPage}
+ */
+function fetchOrStored(conversation, where, limit) {
+  const stored = state.connection === 'down' && storedPage(conversation, where);
+  if (stored) return Promise.resolve(stored);
+  const request = fetchPage(conversation, where, limit);
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      const page = storedPage(conversation, where);
+      if (!page) return;
+      resolve(page);
+      request.then(reload).catch(() => {}); // the stream or the poll reports a node that is away
+    }, PATIENCE_MS);
+    request.then(resolve, (e) => {
+      const page = api.isAway(e) && storedPage(conversation, where);
+      if (page) resolve(page);
+      else reject(e);
+    }).finally(() => clearTimeout(timer));
+  });
 }
 
 /**
@@ -47,12 +74,12 @@ export function threadOf(conversation) {
  * @param {string} conversation
  * @param {Record<string, string>} [where]
  */
-export async function moveTo(conversation, where = {}, limit = PAGE_SIZE) {
+export async function moveTo(conversation, where = {}, limit = PAGE_SIZE, source = fetchOrStored) {
   const thread = threadOf(conversation);
   thread.turn++;
   const turn = thread.turn;
   let at = /** @type {string | null} */ (null);
-  const moving = answered(() => fetchPage(conversation, where, limit), (p) => {
+  const moving = answered(() => source(conversation, where, limit), (p) => {
     if (turn !== thread.turn) return;
     at = p.at ?? '';
     Object.assign(thread, { messages: p.messages ?? [], more: p.more === true, newer: p.newer === true, fresh: true, sight: at });
@@ -72,9 +99,13 @@ export async function reload() {
   const thread = state.threads.get(open ?? '');
   if (!open || !thread) return;
   // Wait for a move that is in progress, so that the reload does not override the user's jump.
+  if (awaitingReload.has(thread)) return;
+  awaitingReload.add(thread);
   while (thread.moving) await thread.moving;
-  if (!thread.sight) await moveTo(open);
-  else await moveTo(open, { around: thread.sight }, 2 * PAGE_SIZE).catch((e) => (e.status === 404 ? moveTo(open) : Promise.reject(e)));
+  awaitingReload.delete(thread);
+  const toEnd = () => moveTo(open, {}, PAGE_SIZE, thread.fresh ? fetchPage : fetchOrStored);
+  if (!thread.sight) await toEnd();
+  else await moveTo(open, { around: thread.sight }, 2 * PAGE_SIZE, fetchPage).catch((e) => (e.status === 404 ? toEnd() : Promise.reject(e)));
 }
 
 /**

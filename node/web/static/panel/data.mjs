@@ -2,6 +2,7 @@
 // Data that leaves the node: a sync with a USB drive, a backup, and the log.
 import { h } from '../lib/dom.mjs';
 import { bytes, fullTime, t } from '../lib/i18n.mjs';
+import { BACKUP_SAVED, retain } from '../lib/local.mjs';
 import { label } from '../lib/text.mjs';
 import { button } from '../ui/parts.mjs';
 import { form, notice, passwordField, quiet, request, result, select } from './parts.mjs';
@@ -41,7 +42,7 @@ export const backup = {
     sheet.show(form('backup-prepare', t('panel.backup.make'), [h('p', t('panel.backup.about')), password.el], async () => {
       const { path } = await request('POST', '/backup', { password: password.value() }, 60);
       sheet.show(h('p', t('panel.backup.next')), node.admin_key && notice(t('panel.backup.admin')),
-        h('a', { class: 'button primary wide', id: 'backup-download', href: path, download: true }, h('span', t('panel.download'))));
+        h('a', { class: 'button primary wide', id: 'backup-download', href: path, download: true, onclick: () => retain(BACKUP_SAVED, 'saved') }, h('span', t('panel.download'))));
     }));
   },
 };

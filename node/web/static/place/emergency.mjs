@@ -2,6 +2,7 @@
 // The user's own emergency. It goes out at once with the best position there is, and is
 // repeated until the node has it. The node then moves it with what own.mjs reports.
 import * as api from '../lib/api.mjs';
+import { SOS_RESUME_MS } from '../lib/myphone.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { answered, happen } from '../model/state.mjs';
 import { duty } from '../watch/load.mjs';
@@ -10,7 +11,6 @@ import { followed, refreshReceiver, rescuePlace, setJob, unsentSince, userID } f
 
 const AGAIN_MS = 1000;
 const PATIENCE_MS = 5000;
-const RESUME_MS = 3600e3; // a page that is opened later would raise a false alarm
 
 export const emergency = {
   /** The user's, as the node has them. @type {Map<string, any>} */ standing: new Map(),
@@ -70,7 +70,7 @@ export async function raise(id = api.newKey()) {
       else setJob({ emergency: id });
       break;
     } catch (/** @type {any} */ e) {
-      emergency.needsLogin = e.status === 401 && lockedOnWatch();
+      emergency.needsLogin = e.status === 401 && duty.login !== 'open';
       changed('own');
       if (e.status >= 400 && e.status < 500 && ![401, 429].includes(e.status)) {
         emergency.refusal = e;
@@ -98,11 +98,11 @@ export async function end(id) {
 /** Goes on with the stored emergency. A reload may have cut off its sending. @param {string} id */
 function resume(id) {
   if (emergency.standing.has(id)) setJob({ emergency: id });
-  else if (Date.now() - unsentSince() < RESUME_MS) raise(id);
+  else if (Date.now() - unsentSince() < SOS_RESUME_MS) raise(id);
   else setJob({ emergency: '' });
 }
 
-/** Behind the lock the node does not say what stands, so only what is unsent is resumed. */
+/** Behind the lock or out of range the node does not say what stands, so only what is unsent is resumed. */
 export function resumeUnsent() {
   if (followed() && unsentSince() && !emergency.sending) resume(followed());
 }
@@ -118,7 +118,8 @@ export function track() {
   }).then(() => {
     if (followed() && !emergency.sending) resume(followed());
     changed('own');
-  }, () => {}); // again after the gap
+  }, resumeUnsent); // again after the gap
+  if (state.connection === 'down') resumeUnsent();
   load();
   return listen((type, data) => {
     if (type === 'object') happen(() => take(data));

@@ -3,6 +3,8 @@
 // an emergency. The job outlives screens and the lock. Its topic is 'own'.
 import * as api from '../lib/api.mjs';
 import { now, t } from '../lib/i18n.mjs';
+import { recall, retain } from '../lib/local.mjs';
+import { JOB } from '../lib/myphone.mjs';
 import { changed, on, state } from '../model.mjs';
 import { duty } from '../watch/load.mjs';
 import { GPS } from './gps.mjs';
@@ -15,7 +17,6 @@ const REPORT_MS = 5000;
 const FRESH_MS = 45000; // the receiver's fix holds 30 s, and is asked for every 15
 const TYPED_MS = 15 * 60000;
 const DAY_S = 86400;
-const KEY = 'outrider.position';
 
 const blank = () => ({
   /** The answer of GET /v1/position. @type {any} */ receiver: null,
@@ -28,7 +29,7 @@ export const gps = new GPS(navigator.geolocation, () => update());
 /** What this device reports for. It is stored so that the job resumes here, and not at the user's desk. */
 const job = { user: '', until: 0, emergency: '', unsent: 0 };
 try {
-  Object.assign(job, JSON.parse(localStorage.getItem(KEY) ?? '{}'));
+  Object.assign(job, JSON.parse(recall(JOB) ?? '{}'));
 } catch { /* nothing resumes */ }
 
 const report = { at: 0, busy: false, failed: false, timer: 0, state: 'ended' };
@@ -56,7 +57,7 @@ on('forgotten', () => {
   if (gps.state === 'off') gps.fix = null;
 });
 
-/** A locked page that was reloaded knows only who is on watch. */
+/** A locked page that was reloaded knows only whose phone it is, or who is on watch. */
 export const userID = () => state.me?.id ?? duty.user;
 
 const working = () => job.user === userID() && (job.emergency !== '' || job.until > now());
@@ -72,10 +73,7 @@ export function setJob(change) {
   if (job.user !== userID()) Object.assign(job, { user: userID(), until: 0, emergency: '' });
   if ('emergency' in change) job.unsent = 0;
   Object.assign(job, change);
-  try {
-    if (working()) localStorage.setItem(KEY, JSON.stringify(job));
-    else localStorage.removeItem(KEY);
-  } catch { /* it lasts until a reload */ }
+  retain(JOB, working() ? JSON.stringify(job) : '');
   report.at = 0;
   update();
 }

@@ -64,7 +64,7 @@ function followDialogs() {
 /** @type {{brand: Element, leave: () => void} | null} */
 let gate = null;
 
-/** Keeps button and bar on the login screen while the page is on watch. */
+/** Keeps button and bar on the login screen of a user's phone, or of a page on watch. */
 export function equipLock() {
   const brand = lockedOnWatch() ? document.querySelector('#gate .brand') : null;
   if (gate?.brand === brand) return;

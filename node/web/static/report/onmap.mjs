@@ -1,10 +1,9 @@
 // @ts-check
 // Presents reports to the map as read-only objects.
-import * as api from '../lib/api.mjs';
 import { messageLink } from '../lib/conversation.mjs';
 import { h } from '../lib/dom.mjs';
 import { toMGRS } from '../lib/position.mjs';
-import { now, t } from '../lib/i18n.mjs';
+import { t } from '../lib/i18n.mjs';
 import { linkButton } from '../ui/parts.mjs';
 import { answerText, term } from './words.mjs';
 
@@ -23,28 +22,8 @@ export function reportObject(m) {
   };
 }
 
-const isShown = (/** @type {any} */ m) => Date.parse(m.report?.symbol?.until) > now();
-
-/**
- * Adds the current reports to a response of GET /v1/objects.
- * @param {Promise<any>} request
- */
-export async function withReports(request) {
-  const reports = api.call('GET', '/reports').catch(() => ({ messages: [] })); // emergencies are shown in any case
-  const [{ objects }, { messages }] = await Promise.all([request, reports]);
-  return { objects: [...objects ?? [], ...messages.filter(isShown).map(reportObject)] };
-}
-
-/**
- * Passes on the change of an object, if an event of the node implies one.
- * @type {(data: any, take: (object: any) => void) => void}
- */
-export function followReports(data, take) {
-  if (typeof data?.deleted === 'string') take({ id: idOf(data.deleted), deleted: true });
-  if (data?.type !== 'text') return;
-  if (isShown(data)) take(reportObject(data));
-  else if (data.edited || !data.text) take({ id: idOf(data.id), deleted: true });
-}
+/** Reports whether an event of the node ends the object of a report. @type {(data: any, object: {id: string}) => boolean} */
+export const endsReport = (data, { id }) => id === idOf(data?.deleted) || (id === idOf(data?.id) && Boolean(data.edited || !data.text));
 
 /** Returns the link from an object's card to its report, if it is one. @param {{report?: string}} object */
 export const reportLink = ({ report }) => report && h('div', { class: 'place-keys' },

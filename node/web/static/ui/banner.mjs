@@ -4,7 +4,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { ago, clock, fullTime, t, until } from '../lib/i18n.mjs';
 import { on, poke, state } from '../model.mjs';
-import { aged, button } from './parts.mjs';
+import { aged, button, linkButton } from './parts.mjs';
 
 const when = (time) => (until(time) < 20 * 3600 ? clock(time) : fullTime(time));
 
@@ -20,7 +20,7 @@ export function banner() {
     const b = state.banner;
     replace(silence, b?.silent_until ? [icon('muted'), h('span', t(b.silent_all ? 'banner.silent' : 'banner.silent_some', { time: when(b.silent_until) }))] : null);
     el.querySelector('.banner-action')?.remove();
-    const action = state.connection === 'down' ? button(t('error.try_again'), poke, { kind: 'banner-action' })
+    const action = state.connection === 'down' ? awayAction()
       : state.outdated ? button(t('banner.reload'), () => location.reload(), { kind: 'banner-action' }) : null;
     if (action) el.append(action);
   };
@@ -29,9 +29,11 @@ export function banner() {
   return { el, silence, leave };
 }
 
+const awayAction = () => (state.nodeLocked ? linkButton(t('banner.unlock'), '/c/?locked', { kind: 'banner-action' }) : button(t('error.try_again'), poke, { kind: 'banner-action' }));
+
 function say() {
   const b = state.banner;
-  if (state.connection === 'down') return ['down', [icon('warn'), state.copiedAt ? aged(state.copiedAt, (time) => t('banner.copy', { ago: ago(time) })) : h('span', t('banner.down'))]];
+  if (state.connection === 'down') return ['down', [icon('warn'), h('span', t(state.nodeLocked ? 'banner.locked' : 'banner.down'), ' ', state.copiedAt && aged(state.copiedAt, (time) => t('banner.copy', { ago: ago(time) })))]];
   if (!b) return ['connecting', [icon('node'), h('span', t('banner.connecting'))]];
   const kind = ['alone', 'contact', 'core'].includes(b.state) ? b.state : 'alone';
   const n = Number(b.contacts) || 0;

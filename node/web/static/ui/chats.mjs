@@ -7,6 +7,7 @@ import { now, shortTime, t } from '../lib/i18n.mjs';
 import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
 import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, onDemand, precedenceOf, shortID, stateMark, talkModules, tone } from './parts.mjs';
+import { slots } from './slots.mjs';
 
 const STEP = 50; // rows that are drawn at once; scrolling brings the next
 const AHEAD = 800; // px
@@ -17,7 +18,8 @@ export function chatList() {
   const search = h('input', { type: 'search', id: 'search', class: 'search-input', placeholder: t('chats.search_all'), 'aria-label': t('chats.search_all'), autocomplete: 'off', spellcheck: 'false', maxlength: 100 });
   const view = { search, list: h('ul', { class: 'rows', id: 'chat-list' }), note: h('div', { hidden: true }), losses: h('p', { class: 'notice', id: 'losses', hidden: true }), shown: STEP, hits: null };
   view.news = h('div', { id: 'announcements', hidden: true });
-  const scroller = h('div', { class: 'rows list-body' }, view.news, view.losses, view.list, view.note);
+  const offer = h('div');
+  const scroller = h('div', { class: 'rows list-body' }, view.news, view.losses, view.list, view.note, offer);
   const el = h('section', { class: 'list-pane', 'aria-label': t('chats.title') },
     h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new'), newChat, { id: 'new-chat' }),
       h('div', { class: 'search' }, icon('search'), search)), scroller);
@@ -35,8 +37,14 @@ export function chatList() {
   }, { passive: true });
   const off = on(['conversations', 'users', 'session', 'route', 'drafts', 'waiting', 'archive'], () => paint(view));
   const forget = on('forgotten', () => { search.value = ''; update(); });
+  const paintOffer = () => {
+    const next = slots.offer?.();
+    if (next?.id !== offer.firstChild?.id) replace(offer, next); // a button made anew loses a press
+  };
+  const offers = on('offers', paintOffer);
   paint(view);
-  return { el, search, leave: () => { off(); forget(); view.hits?.leave(); } };
+  paintOffer();
+  return { el, search, leave: () => { off(); forget(); offers(); view.hits?.leave(); } };
 }
 
 /** Shows the messages that have the words below the chats that have them in their names. */

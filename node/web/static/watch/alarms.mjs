@@ -4,6 +4,7 @@
 export const TICK_MS = 1000;
 export const PROBE_LIMIT_MS = 8000;
 const PROBE_MS = 3000;
+const SELDOM_MS = 60000;
 const LOST_MS = 9000; // with a probe interval and two ticks, under 15 s
 const REFUSALS = 2; // one may be of a cookie that a login has just replaced
 
@@ -22,8 +23,8 @@ export class Contact {
   #refusals = 0;
 
   /** Reports whether to send a probe, whose outcome must be passed to settle. @param {number} now */
-  due(now) {
-    if (this.#waiting || now - this.#probed < PROBE_MS) return false;
+  due(now, seldom = false) {
+    if (this.#waiting || now - this.#probed < (seldom ? SELDOM_MS : PROBE_MS)) return false;
     this.#waiting = true;
     this.#probed = now;
     this.#unansweredSince = Math.min(this.#unansweredSince, now);

@@ -32,12 +32,14 @@ function paint(el, inputs, make) {
 /**
  * @param {import('./alarms.mjs').Alarms} alarms
  * @param {{silence: () => void, endWatch: () => void}} actions
+ * @param {boolean} away the node does not answer
  */
-export function showBar(alarms, { silence, endWatch }) {
+export function showBar(alarms, { silence, endWatch }, away) {
   const locked = duty.login !== 'open';
-  const list = alarms.standing.filter((a) => (locked || a.kind === 'LOST') && (duty.user || alarms.repeating()));
+  const attended = Boolean(locked ? duty.user : duty.watcher);
+  const list = alarms.standing.filter((a) => (locked || a.kind === 'LOST') && (attended || alarms.repeating()));
   const [first] = list;
-  if (!duty.user && !first) {
+  if (!attended && !first) {
     bar.remove();
     return;
   }
@@ -54,11 +56,12 @@ export function showBar(alarms, { silence, endWatch }) {
     .map((kind) => h('p', { 'data-kind': kind }, t(`watch.open.${kind}`, { count: duty.open[kind] })));
   paint(open, counts.map((line) => line.textContent), () => counts);
 
-  const caveats = [refused() && t('watch.may_sleep'), chosen('signal') === 'none' && t('watch.muted'), locked && soundWithheld() && t('watch.tap')].filter(Boolean);
-  paint(status, [duty.user, locked, t('watch.on'), caveats], () => duty.user && [icon('eye'), h('p', h('b', t('watch.on')), caveats.map((c) => [' · ', h('span', c)])),
-    locked && h('button', { type: 'button', class: 'button quiet', id: 'watch-leave', onclick: endWatch }, t('watch.end'))]);
+  const caveats = [duty.watcher && refused() && t('watch.may_sleep'), chosen('signal') === 'none' && t('watch.muted'), locked && soundWithheld() && t('watch.tap')].filter(Boolean);
+  const heading = t(duty.watcher ? 'watch.on' : away ? 'watch.phone.away' : 'watch.phone');
+  paint(status, [attended, locked, heading, caveats], () => attended && [icon('eye'), h('p', h('b', heading), caveats.map((c) => [' · ', h('span', c)])),
+    locked && Boolean(duty.watcher) && h('button', { type: 'button', class: 'button quiet', id: 'watch-leave', onclick: endWatch }, t('watch.end'))]);
 
-  const speaks = Boolean(duty.user) && locked && duty.jobs.has('ptt') && !list.some((a) => a.id === 'login');
+  const speaks = Boolean(duty.watcher) && locked && duty.jobs.has('ptt') && !list.some((a) => a.id === 'login');
   paint(talk, [speaks], () => speaks && talkButton());
 }
 

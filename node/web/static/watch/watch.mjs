@@ -1,5 +1,5 @@
 // @ts-check
-// Supervises a watch and the running jobs: keeps the screen on, probes the node, and sounds when something is lost.
+// Sounds the alerts of a locked page. During a watch or a job it also keeps the screen on, and sounds when something is lost.
 import * as api from '../lib/api.mjs';
 import { addWords, t } from '../lib/i18n.mjs';
 import { changed, on, reconnect, state, unreachable } from '../model.mjs';
@@ -10,7 +10,7 @@ import { placeModules, styles } from '../ui/parts.mjs';
 import { Alarms, Contact, PROBE_LIMIT_MS, TICK_MS } from './alarms.mjs';
 import { keepAwake } from './awake.mjs';
 import { showBar, titleOf } from './bar.mjs';
-import { duty, setWatch } from './load.mjs';
+import { duty, setOwner, setWatch } from './load.mjs';
 
 /** @typedef {import('./alarms.mjs').Alarm} Alarm */
 
@@ -27,16 +27,24 @@ let contact = new Contact();
 let waiting = [];
 /** @type {string[]} alerts that the open page has dealt with, and for which the node has no read state */
 let opened = [];
-let interrupted = false; // a job or the watch has ended with the login
+/** What the lock or the session's end has stopped: everything, or only push-to-talk. @type {'' | 'login' | 'talk'} */
+let interrupted = '';
+let ownerIsServed = false; // the node has listed alerts for this phone, so its user relies on them
 let timer = 0;
 
-/** A call reports its connection itself. */
-const needsNode = () => Boolean(duty.user) || (duty.login === 'open' && (duty.jobs.has('ptt') || duty.jobs.has('position')));
+const jobsGoOn = () => duty.login === 'open' || Boolean(duty.user);
+
+/** Whether losing the node sounds an alarm. A call reports its connection itself. */
+const needsNode = () => Boolean(duty.watcher) || (jobsGoOn() && (duty.jobs.has('ptt') || duty.jobs.has('position')));
 
 export function loginChanged() {
-  interrupted = duty.login !== 'open' && (duty.user ? duty.login === 'ended' : interrupted || duty.jobs.size > 0);
-  if (duty.login === 'open') contact = new Contact();
+  const stopsAll = duty.login === 'ended' || !duty.user;
+  if (duty.login === 'open') [interrupted, contact] = ['', new Contact()];
+  else if (stopsAll && (duty.watcher || ownerIsServed || duty.jobs.size > 0)) interrupted = 'login';
+  else if (!duty.watcher && duty.jobs.has('ptt')) interrupted = 'talk';
   if (duty.login !== 'locked') takeCounts({});
+  if (!duty.user) waiting = [];
+  if (!duty.owner) ownerIsServed = false;
   update();
 }
 
@@ -48,7 +56,7 @@ export function beginWatch() {
 
 export function endWatch() {
   api.call('DELETE', '/watch', { quiet: true }).catch(() => {}); // the node also ends one that is not renewed
-  [contact, waiting, interrupted] = [new Contact(), [], false];
+  [contact, waiting, interrupted] = [new Contact(), [], ''];
   takeCounts({});
   if (duty.login !== 'open') keep?.pause();
   setWatch('');
@@ -58,11 +66,12 @@ export function endWatch() {
 async function probe() {
   const [mine, how] = [contact, { quiet: duty.login !== 'open', user: duty.user, signal: AbortSignal.timeout(PROBE_LIMIT_MS) }];
   try {
-    const answer = await (duty.user ? api.call('PUT', '/watch', how) : api.call('GET', '/session', how));
+    const answer = await api.call(duty.watcher ? 'PUT' : 'GET', duty.user ? '/watch' : '/session', how);
     if (mine !== contact) return;
     if (mine.settle('answered') && state.connection !== 'live') reconnect();
-    interrupted &&= !duty.user; // another tab has logged in
+    if (duty.user && interrupted === 'login') interrupted = ''; // another tab has logged in
     if (answer.locked && duty.login === 'open') api.sessionGone();
+    ownerIsServed = Boolean(duty.owner);
     takeAlerts(answer.alerts ?? []);
     takeCounts((answer.locked && answer.obligations) || {});
     if (state.silentWatch !== Boolean(answer.silent)) {
@@ -71,6 +80,7 @@ async function probe() {
     }
   } catch (e) {
     mine.settle([401, 403].includes(/** @type {{status: number}} */ (e).status) ? 'refused' : 'failed');
+    if (duty.login !== 'open' && mine.lost(performance.now()) === 'login') setOwner('');
   }
   update();
 }
@@ -93,10 +103,10 @@ function takeAlerts(list) {
 
 /** @param {number} now @returns {Alarm[]} */
 function standing(now) {
-  const jobs = (duty.user || duty.login === 'open') && !contact.lost(now) && !interrupted ? [...duty.jobs] : []; // else they fail for that reason
-  const lost = new Set([contact.lost(now), interrupted ? 'login' : '',
-    ...jobs.filter(([, how]) => how === 'lost').map(([job]) => (job === 'position' ? 'gps' : 'microphone'))]);
-  const alerts = waiting.filter((a) => (duty.login === 'open' ? a.kind === 'MESSAGE' : !opened.includes(a.id))); // an open page has its own alert bar
+  const loss = needsNode() ? contact.lost(now) : '';
+  const jobs = jobsGoOn() && !loss && interrupted !== 'login' ? [...duty.jobs] : []; // else they fail for that reason
+  const lost = new Set([loss, interrupted, ...jobs.filter(([, how]) => how === 'lost').map(([job]) => (job === 'position' ? 'gps' : 'microphone'))]);
+  const alerts = duty.starting ? [] : waiting.filter((a) => (duty.login === 'open' ? duty.watcher && a.kind === 'MESSAGE' : !opened.includes(a.id))); // an open page has its own alert bar
   return [...alerts, ...[...lost].filter(Boolean).map((id) => /** @type {Alarm} */ ({ id, kind: 'LOST' }))];
 }
 
@@ -108,29 +118,30 @@ function sound(kind, what) {
 
 function silence() {
   alarms.silence();
-  interrupted &&= Boolean(duty.user);
+  if (!duty.watcher) interrupted = '';
   update();
 }
 
 export function update() {
   const now = performance.now();
-  const active = Boolean(duty.user) || interrupted || (duty.login === 'open' && duty.jobs.size > 0);
+  const active = Boolean(duty.watcher || interrupted) || (jobsGoOn() && duty.jobs.size > 0);
   clearTimeout(timer);
-  if (active) timer = setTimeout(update, TICK_MS);
+  if (active || duty.owner) timer = setTimeout(update, TICK_MS);
   keepAwake(active);
-  if (!needsNode()) contact = new Contact();
-  else if (contact.due(now)) probe();
-  if (contact.lost(now) === 'node') unreachable();
+  // An open page of a phone has its event stream. It asks only to know, at the lock, which alerts it has dealt with.
+  if (!needsNode() && !duty.owner) contact = new Contact();
+  else if (contact.due(now, !needsNode() && duty.login === 'open')) probe();
+  if (needsNode() && contact.lost(now) === 'node') unreachable();
   const due = alarms.update(standing(now), now);
   if (due) sound(due.kind, titleOf(due));
   if (alarms.standing.length === 0 && !document.hidden) withdraw((tag) => tag !== WATCH_TAG);
-  showBar(alarms, { silence, endWatch });
-  if (duty.user || placeModules.here()) placeModules().then((/** @type {any} */ place) => place.equipLock(), () => {}); // again at the next tick
+  showBar(alarms, { silence, endWatch }, contact.lost(now) === 'node');
+  if ((duty.user && duty.login !== 'open') || placeModules.here()) placeModules().then((/** @type {any} */ place) => place.equipLock(), () => {}); // again at the next tick
 }
 
 // A phone is about to suspend the page, which then cannot warn of anything.
 document.addEventListener('visibilitychange', () => {
-  if (document.hidden && duty.user && matchMedia('(pointer: coarse)').matches) sound('LOST', t('watch.hidden'));
+  if (document.hidden && duty.watcher && matchMedia('(pointer: coarse)').matches) sound('LOST', t('watch.hidden'));
 });
 for (const type of ['click', 'keyup']) addEventListener(type, askForSound, true);
 askForSound();

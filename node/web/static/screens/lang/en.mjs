@@ -480,7 +480,7 @@ export default {
   'more.link': 'Link another node',
   'more.link.what': 'Take your account and messages along',
   'more.watch': 'Watch mode',
-  'more.watch.what': 'Keep alerts running, and chats readable offline',
+  'more.watch.what': 'Keep the screen and push-to-talk on, and sound when the node is lost',
   'more.apps': 'Phone apps',
   'more.apps.what': 'Alerts and position with the screen off',
   'more.erase': 'Erase this node',

@@ -2,6 +2,10 @@
 // English: watch mode and phone apps.
 export default {
   'watch.on': 'On watch',
+  'watch.phone': 'Locked. Alerts and SOS still work',
+  'watch.phone.away': 'The node does not answer, so no alerts arrive',
+  'watch.lost.talk': 'Push-to-talk has stopped',
+  'watch.todo.talk': 'Log in. Watch mode keeps it on while the page is locked.',
   'watch.begin': 'Start watch',
   'watch.end': 'End watch',
   'watch.silence': 'Silence the alarm',
@@ -32,12 +36,6 @@ export default {
   'watch.does.alarm': 'An alarm sounds if the node, login, GPS or microphone is lost.',
   'watch.does.lock': 'Alerts, push-to-talk and position sharing go on while the page is locked.',
   'watch.does.stop': 'Your policy logs you out when the page locks. The alarm then sounds.',
-  'watch.does.resume': 'You stay logged in when the node restarts.',
-  'watch.does.copy': 'With a separate passphrase, recent chats stay readable offline.',
-  'watch.passphrase': 'Optional. At least {count} characters, and not your password.',
-  'watch.copy': 'Keep chats offline',
-  'watch.remember': 'Remember this browser',
-  'watch.forget': 'Forget this browser',
   'watch.forbidden': 'The policy of the group {group} does not allow this.',
   'apps.intro': 'These apps talk directly to this node, without internet. Install them beforehand.',
   'apps.alerts': 'Alerts on Android, without names or text',
