@@ -29,7 +29,7 @@ func (r *running) visit(name, password string) (status wire.LinkStatus) {
 	return status
 }
 
-// visitingNodes has alice at a, logged out, with a text from bob at b.
+// visitingNodes has alice at a, who has ended all her sessions there, with a text from bob at b.
 func visitingNodes(t *testing.T, options map[string]string) (s *squad, a, b *running) {
 	s, a, b = linkingNodes(t)
 	b.awaitState(b.send(s.alice, "before").ID, "delivered")
@@ -41,7 +41,7 @@ func visitingNodes(t *testing.T, options map[string]string) (s *squad, a, b *run
 		var screen wire.LoginScreen
 		return b.ask("GET", "/v1/login", nil, &screen) == nil && screen.Visits
 	})
-	a.must(a.ask("DELETE", "/v1/session", nil, nil))
+	a.must(a.ask("POST", "/v1/lock", nil, nil))
 	return s, a, b
 }
 

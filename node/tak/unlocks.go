@@ -55,6 +55,11 @@ func (u *Unlocks) acquire(user identity.UserID, unlock func() (*users.Session, e
 	if u.barred[user] {
 		return nil, errBarred
 	}
+	return u.unlockAndCount(user, unlock)
+}
+
+// unlockAndCount needs mu.
+func (u *Unlocks) unlockAndCount(user identity.UserID, unlock func() (*users.Session, error)) (*users.Session, error) {
 	s, err := unlock()
 	if err == nil {
 		u.tak[user]++
@@ -62,9 +67,12 @@ func (u *Unlocks) acquire(user identity.UserID, unlock func() (*users.Session, e
 	return s, err
 }
 
-// Hold unlocks a user for a job of the node, which counts as a holder until it calls release.
+// Hold unlocks a user for a job of the node, which counts as a holder until it calls release. The job
+// has checked the password, so Shut does not bar it. Other holders stay barred.
 func (u *Unlocks) Hold(user identity.UserID, unlock func() (*users.Session, error)) (s *users.Session, release func(), err error) {
-	s, err = u.acquire(user, unlock)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	s, err = u.unlockAndCount(user, unlock)
 	return s, func() { u.release(user) }, err
 }
 
