@@ -150,7 +150,7 @@ async function flush() {
   for (const { value, saved } of batch) saved.forEach((resolve) => resolve(written ? value : null));
 }
 
-addEventListener('pagehide', flush);
+document.addEventListener('visibilitychange', flush); // a phone may freeze a hidden page
 
 /** For a part with keys of its own below `prefix`. Null while the store is in memory only. */
 export const onDisk = () => cipher && { cipher, prefix: `${ACCESS}/`, needs: ACCESS };

@@ -34,18 +34,55 @@ function database() {
 }
 
 /**
+ * The transactions that still need this page's script. WebKit freezes a page that is left, and such a
+ * transaction would then block the storage for the next page. So these are aborted, and all others
+ * are committed at once.
+ * @type {Set<IDBTransaction>}
+ */
+const uncommitted = new Set();
+let leaving = false;
+
+addEventListener('pageshow', () => { leaving = false; });
+addEventListener('pagehide', () => {
+  leaving = true;
+  uncommitted.forEach((tx) => tx.abort());
+  uncommitted.clear();
+});
+
+/**
  * Runs one transaction. Transactions take effect in call order.
  * @template T
  * @param {IDBTransactionMode} mode
- * @param {(table: IDBObjectStore) => T} work
+ * @param {(table: IDBObjectStore, exists: (key: string) => boolean) => T} work
+ * @param {string[]} asked the keys for which work calls `exists`
  * @returns {Promise<T>}
  */
-async function transact(mode, work) {
+async function transact(mode, work, asked = []) {
   const tx = (await database()).transaction(TABLE, mode);
-  const result = work(tx.objectStore(TABLE));
+  const table = tx.objectStore(TABLE);
+  const lookups = new Map(asked.map((key) => [key, table.getKey(key)]));
   return new Promise((resolve, reject) => {
-    tx.oncomplete = () => resolve(result);
-    tx.onabort = () => reject(tx.error);
+    const commit = () => {
+      uncommitted.delete(tx);
+      try {
+        const result = work(table, (key) => Boolean(lookups.get(key)?.result));
+        tx.oncomplete = () => resolve(result);
+        tx.commit?.();
+      } catch (e) {
+        reject(e);
+      }
+    };
+    tx.onabort = () => {
+      uncommitted.delete(tx);
+      reject(tx.error);
+    };
+    const last = [...lookups.values()].at(-1);
+    if (!last) commit();
+    else if (leaving) tx.abort();
+    else {
+      uncommitted.add(tx);
+      last.onsuccess = commit;
+    }
   });
 }
 
@@ -53,7 +90,7 @@ const prefixRange = (/** @type {string} */ prefix) => IDBKeyRange.bound(prefix, 
 
 /**
  * Sets `key` to `value`. A null value deletes every key that begins with `key`. If `needs` names
- * another key, the value is set only if that key exists.
+ * another key, the value is set only if that key existed before the transaction.
  * @typedef {{key: string, value: any, needs?: string}} Change
  */
 
@@ -62,21 +99,18 @@ const prefixRange = (/** @type {string} */ prefix) => IDBKeyRange.bound(prefix, 
  * them all, and null if a needed key was missing.
  * @param {Change[]} changes
  */
-export const tryWrite = (changes) => transact('readwrite', (table) => {
-  const outcome = { done: /** @type {true | null} */ (true) };
-  for (const { key, value, needs } of changes) {
-    if (value === null) table.delete(prefixRange(key));
-    else if (!needs) table.put(value, key);
-    else {
-      const needed = table.getKey(needs);
-      needed.onsuccess = () => {
-        if (needed.result) table.put(value, key);
-        else outcome.done = null;
-      };
+export function tryWrite(changes) {
+  const needed = new Set(changes.flatMap(({ value, needs }) => (value !== null && needs ? [needs] : [])));
+  return transact('readwrite', (table, exists) => {
+    let done = /** @type {true | null} */ (true);
+    for (const { key, value, needs } of changes) {
+      if (value === null) table.delete(prefixRange(key));
+      else if (!needs || exists(needs)) table.put(value, key);
+      else done = null;
     }
-  }
-  return outcome;
-}).then((outcome) => outcome.done, () => false);
+    return done;
+  }, [...needed]).catch(() => false);
+}
 
 /**
  * Applies the changes, and keeps them in memory if the storage refuses them.
