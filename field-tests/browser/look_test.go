@@ -437,7 +437,7 @@ func TestGermanPage(t *testing.T) {
 	if err := st.Login(account, "falsch"); err == nil || !strings.Contains(err.Error(), "Name oder Passwort ist falsch") {
 		t.Errorf("error %v", err)
 	}
-	st.must(st.WaitText("Ihr Passwort öffnet Ihre Schlüssel"))
+	st.must(st.WaitText("Ihr Passwort entsperrt Ihre Schlüssel"))
 	st.must(st.Login(account, password))
 	st.must(st.WaitText("1 Nachricht hängt fest"))
 	st.must(st.WaitText("In Kontakt mit 2 Knoten"))
