@@ -36,6 +36,8 @@ func (m *model) unsettled() findings {
 			m.checkSecrecy(&f, l)
 		}
 	}
+	m.checkVisitors(&f)
+	m.checkVisitorTexts(&f)
 	m.checkBackhauls(&f)
 	if m.united() {
 		m.checkRoom(&f)
@@ -134,6 +136,7 @@ func (m *model) checkDelivery(f *findings, l *mail, what load, unsent map[int]in
 			have = append(have, u.name)
 		case l.shown[u] > 0 && (l.burns || l.erased[u] > 0):
 		case l.shown[u] > 0 && l.shown[u] <= u.moved: // history stays on the old device
+		case l.last.ReasonCode == "key_changed" && l.by.away: // only the device that wrote it asks for consent
 		case m.destroyed(l, u):
 		case l.damaged[l.by] && m.explains(l.by, l, damage...) && m.explains(u, l, damage...):
 		case l.by.revocation != nil && slices.Contains(u.view.heldBack, l.by.uid()) && (l.waited || !l.inTime(u)):

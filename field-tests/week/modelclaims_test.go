@@ -98,13 +98,15 @@ func (m *model) checkClaims() {
 		if l.last.State == "at-core" && m.geo.core == nil {
 			m.fail("overclaimed: %s is at the core, and there is none", l.mark)
 		}
-		if l.last.ReasonCode == "key_changed" && !slices.ContainsFunc(l.to, func(u *user) bool { return len(u.newKeys) > 0 || l.burns && u.moved > 0 }) {
+		needsConsent := func(u *user) bool { return len(u.newKeys) > 0 || l.burns && (u.moved > 0 || len(u.visited) > 0) }
+		if l.last.ReasonCode == "key_changed" && !slices.ContainsFunc(l.to, needsConsent) {
 			m.fail("false alarm: %s has failed for a new key, and there is none", l.mark)
 		}
 		if l.large() && len(l.stored) < len(l.to) {
 			m.checkFileClaims(l)
 		}
 	}
+	m.checkVisitorClaims()
 	m.checkProofs()
 	m.checkTraffic()
 }

@@ -19,6 +19,7 @@ func episodes() []func(*draft) {
 		(*draft).night,
 		(*draft).absence, (*draft).absence,
 		(*draft).newDevice,
+		(*draft).visit,
 		(*draft).restoredNode,
 		(*draft).badDisk,
 	}

@@ -23,7 +23,6 @@ func (m *model) look(u *user) {
 	var (
 		session wire.Session
 		notices wire.Archive
-		convs   wire.Conversations
 		drawer  wire.Drawer
 	)
 	if u.revocation != nil { // only a login tells
@@ -31,7 +30,6 @@ func (m *model) look(u *user) {
 		m.must(u.request(session.Token, "DELETE /v1/session", nil, nil))
 	}
 	u.get("/v1/archive", &notices)
-	u.get("/v1/conversations", &convs)
 	before := u.view
 	clear(u.copies)
 	u.view = view{revoked: session.Revoked != wire.Time{}, messages: map[string]wire.Message{}}
@@ -51,12 +49,8 @@ func (m *model) look(u *user) {
 			u.view.heldBack = append(u.view.heldBack, p.ID)
 		}
 	}
-	for _, c := range convs.Conversations {
-		var page wire.MessagePage
-		u.get("/v1/conversations/"+c.ID+"/messages?limit=200", &page)
-		for _, v := range page.Messages {
-			m.see(u, v)
-		}
+	for _, v := range u.allMessages() {
+		m.see(u, v)
 	}
 	m.noteErased(u, before)
 	m.lookAtRoom(u)
@@ -69,6 +63,24 @@ func (m *model) look(u *user) {
 		}
 	}
 	slices.Sort(u.view.saved)
+}
+
+func (u *user) allMessages() (all []wire.Message) {
+	var convs wire.Conversations
+	u.get("/v1/conversations", &convs)
+	for _, c := range convs.Conversations {
+		var page wire.MessagePage
+		u.get("/v1/conversations/"+c.ID+"/messages?limit=200", &page)
+		all = append(all, page.Messages...)
+	}
+	return all
+}
+
+func markOf(v wire.Message) string {
+	if v.File != nil {
+		return v.File.Name
+	}
+	return v.Words()
 }
 
 func (m *model) lookAtRoom(u *user) {
@@ -85,12 +97,10 @@ func (m *model) see(u *user, v wire.Message) {
 	if v.Location != nil {
 		u.view.located = append(u.view.located, v.From.ID)
 	}
-	mark := v.Words()
-	if v.File != nil {
-		mark = v.File.Name
-	}
+	mark := markOf(v)
 	i := slices.IndexFunc(m.mail, func(l *mail) bool { return l.mark == mark || l.by == u && l.id == v.ID })
 	if i < 0 {
+		u.view.others = append(u.view.others, mark)
 		return
 	}
 	l := m.mail[i]

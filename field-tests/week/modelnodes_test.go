@@ -46,6 +46,11 @@ func (m *model) endSessions(h *host) {
 		m.look(u)
 		u.token = ""
 	}
+	for _, u := range m.users {
+		if u.visit != nil && u.visit.host == h {
+			m.lookAsVisitor(u)
+		}
+	}
 }
 
 func (m *model) switchOff(h *host) error {

@@ -64,6 +64,9 @@ var operations = map[string]operation{
 	"revoke": (*model).revokeUser,
 	"lose":   (*model).lose,
 
+	"visit":   (*model).visitNode, // names somebody at that node; "back" ends the visit
+	"visitor": (*model).writeAsVisitor,
+
 	"on":      onHost((*model).switchOn),
 	"off":     onHost((*model).switchOff),
 	"restart": func(m *model, u *user, _ string) error { return m.restart(u.host, func() error { return nil }) },

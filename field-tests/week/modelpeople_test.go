@@ -48,6 +48,7 @@ func (m *model) walkAway(u *user, _ string) error {
 }
 
 func (m *model) comeBack(u *user, _ string) error {
+	m.endVisit(u)
 	u.away = false
 	return m.login(u)
 }
@@ -64,6 +65,7 @@ func (m *model) newKey(u *user, admin string) error {
 	if u.running() == nil && !u.wrecked {
 		return errOff
 	}
+	m.endVisit(u)
 	q := wire.NewCode{Name: u.fullName(), AdminPassword: adminPassword}
 	if a := m.named(admin); a.host != u.host {
 		link, err := a.joinLink(u.name, true)
@@ -188,6 +190,7 @@ func (m *model) recoverBySheet(u *user, admin string) error {
 	if !u.lost || u.revocation != nil || len(u.newKeys) > 0 {
 		return errImpossible
 	}
+	m.endVisit(u)
 	at := m.named(admin).host
 	var s wire.Session
 	if err := at.operate("POST /v1/recovery/restore", wire.Restore{Words: u.sheet, Password: userPassword}, &s); err != nil {

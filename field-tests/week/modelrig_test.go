@@ -30,6 +30,7 @@ type modelRig struct {
 type founded struct {
 	Preset   identity.Preset
 	Hardened bool
+	Visits   bool
 	Users    []identity.UserID
 	Nodes    []identity.NodeID
 	At       time.Time
@@ -96,7 +97,7 @@ func (r modelRig) found() {
 	if !bare {
 		r.signFirstPolicies(u)
 	}
-	f := founded{Preset: preset, Hardened: !bare, Users: u.users, Nodes: u.nodes}
+	f := founded{Preset: preset, Hardened: !bare, Visits: !bare, Users: u.users, Nodes: u.nodes}
 	m := r.with(u.dir, f, script{{op: "ntp", arg: "-"}}, func(m *model) { f.Users = append(f.Users, m.found(bare)...) })
 	for _, b := range m.boards {
 		r.allowCopies(b.dir())
@@ -123,7 +124,7 @@ func (r modelRig) signFirstPolicies(u *unit) {
 	policies, closeStore, err := node.OfflineConfigs(h, settings(), slog.New(slog.DiscardHandler))
 	r.must(err)
 	for _, q := range []rules.NewConfig{
-		{Group: policy.Default, Settings: map[string]string{"hardened": policy.On}, NetworkRooms: []string{allHands}},
+		{Group: policy.Default, Settings: map[string]string{"hardened": policy.On, "visits": policy.On}, NetworkRooms: []string{allHands}},
 		{Group: "node-operators", Members: []string{u.users[0].String()}, Settings: map[string]string{"may-operate": policy.On}},
 	} {
 		q.Push, q.AdminPassword = true, []byte(adminPassword)

@@ -167,6 +167,7 @@ func (m *model) watch() {
 	synctest.Wait()
 	for _, u := range m.users {
 		m.look(u)
+		m.lookAsVisitor(u)
 	}
 	m.checkClaims()
 }
@@ -178,6 +179,7 @@ var checkOperations = map[string]operation{
 	"urgent":   deadline("FLASH", (*model).lateFlash),
 	"receipts": deadline("receipts", (*model).unconfirmed),
 	"located":  (*model).checkLocated,
+	"first":    (*model).checkFirstText,
 }
 
 // deadline makes a step whose argument is a tighter bound for an invariant, from the last step that

@@ -24,6 +24,7 @@ type model struct {
 	geo      *geography
 	preset   identity.Preset
 	hardened bool
+	visits   bool      // the policy allows them
 	met      bool      // the script is over, and all nodes are on one LAN
 	changed  time.Time // when the last step was taken that is not a check
 
@@ -33,6 +34,8 @@ type model struct {
 	removals []*removal
 	bans     map[string]*fact
 	facts    []*fact
+
+	visitorTexts []visitorText
 
 	archived     map[string]bool // by mark; nil without an archive
 	awaitedFiles int             // records that wait for their file, and are written without it at its expiry
@@ -82,6 +85,9 @@ type user struct {
 	revocation *fact       // the first
 	added      int         // to the room, last
 	lost       bool        // with the node, until they have another device
+
+	visit   *visit  // nil at home
+	visited []*host // at any time
 }
 
 // A rollback is a restore or a lost journal, which undoes on one node what happened between two moments.
@@ -97,6 +103,7 @@ type view struct {
 	room       wire.Room
 	saved      []string
 	located    []string // whose position is shown
+	others     []string // the marks of visitors' texts, and of anything else that is not mail
 }
 
 // A fact is something that was done on one node. Another node surely has it after a contact.
@@ -166,7 +173,7 @@ type removal struct {
 }
 
 func newModel(w *world, f founded) *model {
-	m := &model{world: w, preset: f.Preset, hardened: f.Hardened, created: new(fact), bans: map[string]*fact{}, done: map[string]int{}}
+	m := &model{world: w, preset: f.Preset, hardened: f.Hardened, visits: f.Visits, created: new(fact), bans: map[string]*fact{}, done: map[string]int{}}
 	for _, b := range w.boards {
 		m.hosts = append(m.hosts, &host{board: b})
 	}
