@@ -37,7 +37,7 @@ func TestModelWays(t *testing.T) {
 // TestModelVisits has a person visit another node over links of 64 kb/s, for longer than a visit
 // lasts, and again after its keys were erased.
 func TestModelVisits(t *testing.T) {
-	const stay = "send A C 5s; visit C D 0s; first C A 0s; say B - 5s; visitor C - 0s; settle A - 0s; "
+	const stay = "send A C 5s; visit C D 0s; first C A 0s; say B - 5s; settle A - 0s; visitor C - 0s; settle A - 0s; "
 	playScripts(t, map[string]string{
 		"three stays": "preset A standard 0s; ntp A - 0s; rate A 64000 0s; archive A - 0s; group A - 70s; " +
 			stay + "skip A 3d 20s; flash A C 0s; visitor C B 0s; settle A - 0s; skip A 5d 20s; " + stay + "skip A 45d 70s; " + stay + "back C - 0s",

@@ -295,6 +295,7 @@ func (m *model) unarchived() (f findings) {
 	}
 	events, awaited := m.logbook(), m.awaitedFiles
 	proofs := proofsIn(events)
+	m.checkVisitorRecords(&f, reader)
 	for _, l := range m.mail {
 		named := slices.ContainsFunc(events, func(r compliance.Record) bool {
 			e := r.X().Event

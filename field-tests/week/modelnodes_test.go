@@ -147,6 +147,7 @@ func (m *model) restore(h *host) error {
 }
 
 func (m *model) noteRollback(h *host, since int) {
+	h.rolledBackAt = m.now
 	for _, u := range m.residents(h) {
 		u.restores = append(u.restores, rollback{since, m.now})
 		u.loggedIn = 0

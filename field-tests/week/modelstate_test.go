@@ -59,10 +59,11 @@ type host struct {
 	forged    atomic.Bool // NTP vouches for its wrong clock
 	setAt     int         // when an operator last set its time
 
-	started  int              // last
-	segments map[string]int64 // the sizes of its files of bundles at that start
-	backup   int
-	restored time.Time // last
+	started      int              // last
+	segments     map[string]int64 // the sizes of its files of bundles at that start
+	backup       int
+	restored     time.Time // last
+	rolledBackAt int       // last, by a restore or a lost journal
 }
 
 // A user is a person with a phone, at their present node.

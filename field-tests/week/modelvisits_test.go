@@ -25,8 +25,8 @@ type visit struct {
 	run     *nodeRun  // that has issued the token
 	began   int       // the last login with the home node's consent
 	beganAt time.Time // the same moment
-	disk    int       // the node's kills at that moment, which count its restores too
-	history []*mail   // what the home node had when the device was made
+	history []*mail   // what the home node had at that login
+	copying bool      // the node says that the history is on its way
 	copied  bool      // the node has said that the history is complete
 }
 
@@ -38,7 +38,7 @@ type visitorText struct {
 }
 
 // intact tells whether the visited node still has all that it stored during the visit.
-func (v *visit) intact() bool { return !v.wrecked && v.kills == v.disk }
+func (v *visit) intact() bool { return !v.wrecked && v.rolledBackAt < v.began }
 
 // visitNode moves a person's phone to another's node, and logs in there.
 func (m *model) visitNode(u *user, other string) error {
@@ -48,10 +48,8 @@ func (m *model) visitNode(u *user, other string) error {
 	}
 	m.endVisit(u)
 	m.must(m.walkAway(u, ""))
-	v := &visit{user: &user{host: at, name: u.name, account: u.account}, began: m.now, beganAt: time.Now(), disk: at.kills, run: at.running()}
-	if !slices.Contains(u.visited, at) {
-		v.history = slices.DeleteFunc(slices.Clone(m.mail), func(l *mail) bool { return !u.view.has(l) })
-	}
+	v := &visit{user: &user{host: at, name: u.name, account: u.account}, began: m.now, beganAt: time.Now(), run: at.running()}
+	v.history = slices.DeleteFunc(slices.Clone(m.mail), func(l *mail) bool { return !u.view.has(l) })
 	due := m.mayVisit(u, m.named(other))
 	var s wire.Session
 	if err := at.operate("POST /v1/linking/visit", wire.Login{User: u.fullName(), Password: userPassword}, &s); err != nil {
@@ -123,6 +121,7 @@ func (m *model) lookAsVisitor(u *user) {
 		v.token = ""
 		return
 	}
+	v.copying = status.Incoming == wire.LinkCopying
 	v.copied = v.copied || status.Incoming == wire.LinkDone
 	v.view = view{messages: map[string]wire.Message{}}
 	for _, shown := range v.allMessages() {
@@ -185,9 +184,9 @@ func (m *model) writeAsVisitor(u *user, to string) error {
 
 // checkFirstText: a visitor's first text is at its reader's node within firstTextBound of the login.
 func (m *model) checkFirstText(u *user, to string) error {
-	m.must(m.writeAsVisitor(u, to))
-	if len(m.violations) > 0 {
-		return errImpossible
+	if err := m.writeAsVisitor(u, to); err != nil {
+		m.must(err)
+		return err
 	}
 	mark := m.visitorTexts[len(m.visitorTexts)-1].mark
 	late := func(*model) (f findings) {
@@ -223,29 +222,47 @@ func (m *model) checkVisitors(f *findings) {
 			continue
 		}
 		v := u.visit
+		if m.lookAtRoom(v.user); m.created.heldBy(u) && u.view.hasMember(u) && !v.view.hasMember(u) && v.copied && m.united() {
+			f.add("late: %s lacks the room at %s", u.name, v.host.name)
+		}
+		if v.copying && m.inTouch(u, v.user, flashLoad) {
+			f.add("late: the history of %s is still being copied to %s", u.name, v.host.name)
+		}
 		for _, l := range m.mail {
 			if l.isFile || l.burns || l.over() || l.erased[u] > 0 || !m.entitled(l, u) || !m.steady(l.by) || v.view.has(l) {
 				continue
 			}
-			if v.copied && slices.Contains(v.history, l) || l.at > v.began && m.inTouch(l.by, v.user, textLoad) && m.inTouch(u, v.user, textLoad) {
+			inTouch := m.inTouch(l.by, v.user, textLoad) && m.inTouch(u, v.user, textLoad) && (!l.inRoom || m.united())
+			if v.copied && slices.Contains(v.history, l) || l.at > v.began && inTouch {
 				f.add("late: %s lacks %s at %s", u.name, l.mark, v.host.name)
 			}
 		}
 	}
 }
 
-// checkVisitorTexts: what a visitor has written reaches its readers, their own node and the archive.
+// owedVisitorTexts are those that their node still has, and can still send in time.
+func (m *model) owedVisitorTexts() []visitorText {
+	return slices.DeleteFunc(slices.Clone(m.visitorTexts), func(l visitorText) bool {
+		return !l.from.intact() || !m.steady(l.by) || l.skips != m.done["skip"]
+	})
+}
+
+// checkVisitorTexts: what a visitor has written reaches its readers and their own node.
 func (m *model) checkVisitorTexts(f *findings) {
-	for _, l := range m.visitorTexts {
-		if !l.from.intact() || !m.steady(l.by) || l.skips != m.done["skip"] {
-			continue
-		}
+	for _, l := range m.owedVisitorTexts() {
 		for _, u := range l.to {
-			if m.steady(u) && m.inTouch(l.from.user, u, textLoad) && m.inTouch(l.by, u, textLoad) && !slices.Contains(u.view.others, l.mark) {
+			inTouch := m.inTouch(l.from.user, u, textLoad) && m.inTouch(l.by, u, textLoad) && (!l.inRoom || m.united())
+			if inTouch && m.steady(u) && !slices.Contains(u.view.others, l.mark) {
 				f.add("late: %s lacks %s", u.name, l.mark)
 			}
 		}
-		if reader := m.users[archiver]; m.archived != nil && m.steady(reader) && m.inTouch(l.from.user, reader, textLoad) && !m.archived[l.mark] {
+	}
+}
+
+// checkVisitorRecords: it reaches the archive too.
+func (m *model) checkVisitorRecords(f *findings, reader *user) {
+	for _, l := range m.owedVisitorTexts() {
+		if len(reader.restores) == 0 && m.inTouch(l.from.user, reader, textLoad) && !m.archived[l.mark] {
 			f.add("unarchived: %s has no record", l.mark)
 		}
 	}

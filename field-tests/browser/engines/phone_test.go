@@ -72,7 +72,10 @@ func (s phoneStory) outOfRange() {
 		return all.includes('Move to the mill') && all.includes('Rally');
 	})(`+imported("keep/phone.mjs")+`)`)
 	s.alice.Kill()
-	s.Text(`void `+imported("keep/phone.mjs")+`.save('pending', () => 1, 60000)`) // is written while the page is left
+	s.Until("a write while the page is left", `((store) => {
+		addEventListener('pagehide', () => store.tryWrite([{ key: 'phone/late', value: 1, needs: 'phone' }]));
+		return true;
+	})(`+imported("keep/store.mjs")+`)`)
 	s.navigate(s.alice.PageURL())
 	s.Shows("#banner", "Last update")
 	s.Text(`location.hash = '#/map'`)

@@ -35,22 +35,23 @@ function database() {
 
 /**
  * The transactions that still need this page's script. WebKit freezes a page that is left, and such a
- * transaction would then block the storage for the next page. So these are aborted, and all others
- * are committed at once.
+ * transaction would then block the storage for the next page. So these are aborted, and repeated if the
+ * page returns. All others are committed at once.
  * @type {Set<IDBTransaction>}
  */
 const uncommitted = new Set();
-let leaving = false;
+/** @type {Promise<unknown> | null} is set while the page is left, and resolves at its return */
+let pageReturn = null;
 
-addEventListener('pageshow', () => { leaving = false; });
+addEventListener('pageshow', () => { pageReturn = null; });
 addEventListener('pagehide', () => {
-  leaving = true;
+  pageReturn = new Promise((resolve) => { addEventListener('pageshow', resolve, { once: true }); });
   uncommitted.forEach((tx) => tx.abort());
   uncommitted.clear();
 });
 
 /**
- * Runs one transaction. Transactions take effect in call order.
+ * Runs one transaction. Transactions take effect in call order, unless the page is left meanwhile.
  * @template T
  * @param {IDBTransactionMode} mode
  * @param {(table: IDBObjectStore, exists: (key: string) => boolean) => T} work
@@ -58,12 +59,15 @@ addEventListener('pagehide', () => {
  * @returns {Promise<T>}
  */
 async function transact(mode, work, asked = []) {
-  const tx = (await database()).transaction(TABLE, mode);
+  const db = await database();
+  if (asked.length && pageReturn) return pageReturn.then(() => transact(mode, work, asked));
+  const tx = db.transaction(TABLE, mode);
   const table = tx.objectStore(TABLE);
   const lookups = new Map(asked.map((key) => [key, table.getKey(key)]));
   return new Promise((resolve, reject) => {
     const commit = () => {
       uncommitted.delete(tx);
+      tx.onabort = () => reject(tx.error);
       try {
         const result = work(table, (key) => Boolean(lookups.get(key)?.result));
         tx.oncomplete = () => resolve(result);
@@ -72,17 +76,18 @@ async function transact(mode, work, asked = []) {
         reject(e);
       }
     };
-    tx.onabort = () => {
-      uncommitted.delete(tx);
-      reject(tx.error);
-    };
     const last = [...lookups.values()].at(-1);
-    if (!last) commit();
-    else if (leaving) tx.abort();
-    else {
-      uncommitted.add(tx);
-      last.onsuccess = commit;
+    if (!last) {
+      commit();
+      return;
     }
+    uncommitted.add(tx);
+    last.onsuccess = commit;
+    tx.onabort = () => {
+      const refused = uncommitted.delete(tx);
+      if (refused) reject(tx.error);
+      else resolve(transact(mode, work, asked));
+    };
   });
 }
 

@@ -29,9 +29,11 @@ const SAVE_EVERY = 50; // frames
  */
 const undecided = new Set();
 
-/** Sends all undecided turns as voice notes, because the page is about to lock or close. */
+/** Sends all undecided turns as voice notes, because the page is about to lock or has been frozen. */
 export const settleAll = () => undecided.forEach((turn) => turn.cutOff());
-addEventListener('pagehide', settleAll);
+addEventListener('pageshow', settleAll);
+// A page that is being left can store no more bytes. The next one offers the last saved recording.
+addEventListener('pagehide', () => undecided.forEach((turn) => turn.releaseFloor()));
 
 export class Turn {
   id = hex(crypto.getRandomValues(new Uint8Array(8)));
@@ -117,10 +119,14 @@ export class Turn {
     clearTimeout(this.#tailTimer);
   }
 
-  /** Ends the turn at once and sends it as a voice note. */
-  cutOff() {
+  releaseFloor() {
     if (this.state === 'asking' || this.state === 'live') this.net.say({ type: 'release' });
     if (this.state === 'live') this.net.keys?.release();
+  }
+
+  /** Ends the turn at once and sends it as a voice note. */
+  cutOff() {
+    this.releaseFloor();
     this.#sendAsVoiceNote();
   }
 
