@@ -41,6 +41,18 @@ func (a *authorities) cover(dialled netip.Addr) {
 	}
 }
 
+// withRecent appends the other addresses that the node's CA certifies.
+func (a *authorities) withRecent(addrs []netip.Addr) []netip.Addr {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, text := range a.rec.Addrs {
+		if addr, err := netip.ParseAddr(text); err == nil && !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
 // firstCA returns the node's CA as it was first made, or nil if no address was added since.
 func (a *authorities) firstCA() *pageca.CA {
 	a.mu.Lock()

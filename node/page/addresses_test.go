@@ -1,7 +1,10 @@
 package page
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -37,6 +40,27 @@ func TestANewCACoversOnlyItsNodesAddresses(t *testing.T) {
 	}
 	if before, now := trusted(t, p, first, installed), trustedAt(t, p, first, "10.42.0.1", renewed); !before || !now {
 		t.Errorf("the first certificate works at the first address: %t, the new one at a new address: %t; want both", before, now)
+	}
+}
+
+// The hotspot may be down at the last moment before a power cut.
+func TestTheLockedPageHasACertificateForAnAddressThatIsDown(t *testing.T) {
+	const hotspot, link = "10.89.76.1", "10.77.31.4"
+	p := newNode(t).page(outside)
+	trustedAt(t, p, first, hotspot, own(t, p))
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(own(t, p).PEM())
+	trustedAt(t, p, first, link, own(t, p))
+	certs, _, err := p.Certificates()
+	if err != nil {
+		t.Fatal(err)
+	}
+	serves := func(c tls.Certificate) bool {
+		_, err := c.Leaf.Verify(x509.VerifyOptions{DNSName: hotspot, Roots: roots, CurrentTime: p.d.Now()})
+		return err == nil
+	}
+	if !slices.ContainsFunc(certs, serves) {
+		t.Errorf("none of %d certificates is valid for a phone on the hotspot", len(certs))
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // Certificates issues server certificates under a new key, for use while the node's CA is
-// locked away: one for each of the node's addresses, then one for each of its names. It also
-// returns the name that the node asks for by mDNS.
+// locked away: one for each of the node's addresses, then one for each of its names. Recent addresses
+// count, since an interface may be down just now. It also returns the name that the node asks for by mDNS.
 func (p *Page) Certificates() (certs []tls.Certificate, mdnsName string, err error) {
 	own, _, _, _, err := p.cas.state()
 	if err != nil {
@@ -30,7 +30,7 @@ func (p *Page) Certificates() (certs []tls.Certificate, mdnsName string, err err
 		}
 		err = errors.Join(err, failed)
 	}
-	for _, addr := range local {
+	for _, addr := range p.cas.withRecent(local) {
 		issue("", addr)
 	}
 	for _, name := range names.Hosts {
