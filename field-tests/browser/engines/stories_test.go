@@ -28,7 +28,11 @@ const (
 	observe = `(() => {
 		Object.assign(window, { errors: [], loud: 0 });
 		for (const type of ['error', 'unhandledrejection', 'securitypolicyviolation']) addEventListener(type, (e) => errors.push(e.message ?? e.reason ?? e.violatedDirective));
-		addEventListener('timeupdate', (e) => { window.played ||= e.target.currentTime > 1; }, true);
+		const { play } = HTMLMediaElement.prototype; // a voice note's element is outside the document
+		HTMLMediaElement.prototype.play = function () {
+			this.addEventListener('timeupdate', () => { window.played ||= this.currentTime > 1; });
+			return play.call(this);
+		};
 		const { start } = AudioBufferSourceNode.prototype;
 		AudioBufferSourceNode.prototype.start = function (at) {
 			if (this.buffer.getChannelData(0).some((v) => v > 0.02)) this.addEventListener('ended', () => loud++);
