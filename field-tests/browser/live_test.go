@@ -72,7 +72,7 @@ func TestNodeAwayAndBack(t *testing.T) {
 	st, c := withCharlie(t, PageOptions{})
 	typing(st)
 	st.s.Stop()
-	st.must(st.WaitText("The node does not answer. Trying again automatically"))
+	st.must(st.WaitText("The node does not answer."))
 	stillTyping(st)
 	st.s.Receive(c, "while you were away", nil)
 	st.s.Start()

@@ -127,7 +127,7 @@ export default {
   'banner.contact': { one: 'In contact with {n} node', other: 'In contact with {n} nodes' },
   'banner.core': { one: 'Core reachable, in contact with {n} node', other: 'Core reachable, in contact with {n} nodes' },
   'banner.core_last': 'core seen {ago}',
-  'banner.down': 'The node does not answer. Trying again automatically; what you typed is kept.',
+  'banner.down': 'The node does not answer.',
   'banner.copy': 'Last update: {ago}.',
   'banner.locked': 'The node has restarted, and needs its storage passphrase.',
   'banner.unlock': 'Unlock',
