@@ -110,7 +110,7 @@ func (m *model) wreck(h *host) error {
 	for _, u := range m.residents(h) {
 		u.lost = true
 	}
-	h.wrecked = true
+	h.wrecked, h.rolledBackAt = true, m.now
 	return nil
 }
 

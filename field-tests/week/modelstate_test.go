@@ -63,7 +63,7 @@ type host struct {
 	segments     map[string]int64 // the sizes of its files of bundles at that start
 	backup       int
 	restored     time.Time // last
-	rolledBackAt int       // last, by a restore or a lost journal
+	rolledBackAt int       // last, by a restore, a lost journal or a wreck
 }
 
 // A user is a person with a phone, at their present node.

@@ -38,7 +38,7 @@ type visitorText struct {
 }
 
 // intact tells whether the visited node still has all that it stored during the visit.
-func (v *visit) intact() bool { return !v.wrecked && v.rolledBackAt < v.began }
+func (v *visit) intact() bool { return v.rolledBackAt < v.began }
 
 // visitNode moves a person's phone to another's node, and logs in there.
 func (m *model) visitNode(u *user, other string) error {

@@ -17,7 +17,7 @@ func (p *Page) Certificates() (certs []tls.Certificate, mdnsName string, err err
 	if err != nil {
 		return nil, "", err
 	}
-	names, local := p.names(), p.addrs()
+	names, local := p.configuredNames(), p.addrs()
 	names.Addrs = slices.DeleteFunc(names.Addrs, func(a netip.Addr) bool { return slices.Contains(local, a) })
 	keeper, err := pageca.NewKeeper(own.CA(), func() pageca.Names { return names }, p.d.Now, nil)
 	if err != nil {

@@ -16,6 +16,13 @@ import (
 // addresses in the setting mesh.advertise, at which others reach this machine although no local
 // interface may have them.
 func (p *Page) names() pageca.Names {
+	n := p.configuredNames()
+	n.Addrs = append(n.Addrs, p.addrs()...)
+	return n
+}
+
+// configuredNames is names without the addresses of the interfaces.
+func (p *Page) configuredNames() pageca.Names {
 	n := pageca.Names{Hosts: slices.Clone(p.cfg.Page.AllowedHosts)}
 	if name := p.localName(); name != "" {
 		n.Hosts = append([]string{name}, n.Hosts...)
@@ -25,7 +32,6 @@ func (p *Page) names() pageca.Names {
 			n.Addrs = append(n.Addrs, a)
 		}
 	}
-	n.Addrs = append(n.Addrs, p.addrs()...)
 	return n
 }
 

@@ -141,7 +141,7 @@ document.addEventListener('visibilitychange', () => { if (!document.hidden) read
 export function partsOf(id) {
   const ownerKey = keys;
   return ownerKey && {
-    put: (/** @type {number} */ n, /** @type {Uint8Array} */ bytes) => store.tryWrite([{ key: `${ownerKey.owner}/p/${id}/${n}`, value: ownerKey.seal(`${id}/${n}`, bytes), needs: `${ownerKey.owner}/r/${id}` }]),
+    put: (/** @type {number} */ n, /** @type {Uint8Array} */ bytes) => store.tryWriteConstant([{ key: `${ownerKey.owner}/p/${id}/${n}`, value: ownerKey.seal(`${id}/${n}`, bytes), needs: `${ownerKey.owner}/r/${id}` }]),
     async get(/** @type {number} */ n) {
       const sealed = await store.read(`${ownerKey.owner}/p/${id}/${n}`);
       return sealed && !sealed.from ? ownerKey.open(`${id}/${n}`, sealed) : null;

@@ -35,23 +35,25 @@ function database() {
 
 /**
  * The transactions that still need this page's script. WebKit freezes a page that is left, and such a
- * transaction would then block the storage for the next page. So these are aborted, and repeated if the
- * page returns. All others are committed at once.
+ * transaction would then block the storage for the next page. So these are aborted, and all others
+ * are committed at once.
  * @type {Set<IDBTransaction>}
  */
 const uncommitted = new Set();
 /** @type {Promise<unknown> | null} is set while the page is left, and resolves at its return */
 let pageReturn = null;
+let departures = 0;
 
 addEventListener('pageshow', () => { pageReturn = null; });
 addEventListener('pagehide', () => {
+  departures++;
   pageReturn = new Promise((resolve) => { addEventListener('pageshow', resolve, { once: true }); });
   uncommitted.forEach((tx) => tx.abort());
   uncommitted.clear();
 });
 
 /**
- * Runs one transaction. Transactions take effect in call order, unless the page is left meanwhile.
+ * Runs one transaction. Transactions take effect in call order.
  * @template T
  * @param {IDBTransactionMode} mode
  * @param {(table: IDBObjectStore, exists: (key: string) => boolean) => T} work
@@ -60,14 +62,13 @@ addEventListener('pagehide', () => {
  */
 async function transact(mode, work, asked = []) {
   const db = await database();
-  if (asked.length && pageReturn) return pageReturn.then(() => transact(mode, work, asked));
+  if (asked.length && pageReturn) throw new Error('the page has been left');
   const tx = db.transaction(TABLE, mode);
   const table = tx.objectStore(TABLE);
   const lookups = new Map(asked.map((key) => [key, table.getKey(key)]));
   return new Promise((resolve, reject) => {
     const commit = () => {
       uncommitted.delete(tx);
-      tx.onabort = () => reject(tx.error);
       try {
         const result = work(table, (key) => Boolean(lookups.get(key)?.result));
         tx.oncomplete = () => resolve(result);
@@ -76,6 +77,10 @@ async function transact(mode, work, asked = []) {
         reject(e);
       }
     };
+    tx.onabort = () => {
+      uncommitted.delete(tx);
+      reject(tx.error);
+    };
     const last = [...lookups.values()].at(-1);
     if (!last) {
       commit();
@@ -83,11 +88,6 @@ async function transact(mode, work, asked = []) {
     }
     uncommitted.add(tx);
     last.onsuccess = commit;
-    tx.onabort = () => {
-      const refused = uncommitted.delete(tx);
-      if (refused) reject(tx.error);
-      else resolve(transact(mode, work, asked));
-    };
   });
 }
 
@@ -115,6 +115,18 @@ export function tryWrite(changes) {
     }
     return done;
   }, [...needed]).catch(() => false);
+}
+
+/**
+ * Is tryWrite for values that never change. It tries again when a page that was left meanwhile returns.
+ * @param {Change[]} changes
+ * @returns {Promise<boolean | null>}
+ */
+export async function tryWriteConstant(changes) {
+  await pageReturn;
+  const before = departures;
+  const done = await tryWrite(changes);
+  return done === false && departures > before ? tryWriteConstant(changes) : done;
 }
 
 /**

@@ -29,11 +29,11 @@ const SAVE_EVERY = 50; // frames
  */
 const undecided = new Set();
 
-/** Sends all undecided turns as voice notes, because the page is about to lock or has been frozen. */
+/** Sends all undecided turns as voice notes, because the page is about to lock. */
 export const settleAll = () => undecided.forEach((turn) => turn.cutOff());
-addEventListener('pageshow', settleAll);
 // A page that is being left can store no more bytes. The next one offers the last saved recording.
 addEventListener('pagehide', () => undecided.forEach((turn) => turn.releaseFloor()));
+addEventListener('pageshow', () => undecided.forEach((turn) => turn.leaveHeld()));
 
 export class Turn {
   id = hex(crypto.getRandomValues(new Uint8Array(8)));
@@ -122,6 +122,12 @@ export class Turn {
   releaseFloor() {
     if (this.state === 'asking' || this.state === 'live') this.net.say({ type: 'release' });
     if (this.state === 'live') this.net.keys?.release();
+  }
+
+  /** Ends the turn of a page that was frozen. Another page may have sent or discarded its recording. */
+  leaveHeld() {
+    if (this.#outboxId) outbox.hide(this.#outboxId, false);
+    this.#done(this.#outboxId ? 'noted' : 'nothing');
   }
 
   /** Ends the turn at once and sends it as a voice note. */
