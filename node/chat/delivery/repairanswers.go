@@ -54,22 +54,21 @@ type request struct {
 	until time.Duration // by Clock.Elapsed
 }
 
-// answer answers a query. If a message is lacking, it first lets the query wait for a grace
-// period, and returns false.
+// answer answers a query. If a message is lacking and may be on its way, it lets the query wait
+// and returns false.
 func (an *answers) answer(ctx context.Context, author chat.Device, n *arrivedNote) (done bool, err error) {
 	if err := an.eraseAfterRestore(ctx, n.Received); err != nil {
 		return false, err
 	}
-	lacking := false
+	lacking, keyAwaited := false, false
 	for c, e := range n.Entries() {
 		if err := an.fillStatus(author, c, e); err != nil {
 			return false, err
 		}
 		lacking = lacking || e.Status != repair.Stored
+		keyAwaited = keyAwaited || e.Status == repair.NoKey && !n.Recheck()
 	}
-	if lacking && !n.waited {
-		n.waited = true
-		n.due = an.Cfg.Clock.Elapsed() + pathTo(an.Cfg, 1, author.User).Grace()
+	if lacking && an.postpone(author, n, keyAwaited) {
 		return false, nil
 	}
 	an.forgetOldRequests()
@@ -79,6 +78,31 @@ func (an *answers) answer(ctx context.Context, author chat.Device, n *arrivedNot
 	answer.Answer = true
 	_, err = an.notes.send(ctx, author, answer, n.purge.Header.Precedence, n.purge.Header.Lifetime)
 	return true, err
+}
+
+// postpone gives a query a grace period, and reports whether the query has to wait. A missing key
+// gets up to repair.KeyGrace more while other mail is arriving: a short query overtakes it, and a
+// key that is reported as missing is replaced for all its readers.
+func (an *answers) postpone(author chat.Device, n *arrivedNote, keyAwaited bool) bool {
+	now := an.Cfg.Clock.Elapsed()
+	path := pathTo(an.Cfg, 1, author.User)
+	var keyTime time.Duration
+	if an.Cfg.KeyTime != nil {
+		keyTime = an.Cfg.KeyTime()
+	}
+	wait := path.Grace()
+	switch {
+	case n.lastDue == 0:
+		n.lastDue = now + wait + repair.KeyGrace
+		if keyAwaited {
+			wait += path.Backlog(n.age)
+		}
+	case !keyAwaited, keyTime == n.keyTime, now >= n.lastDue:
+		return false
+	}
+	n.keyTime = keyTime
+	n.due = min(now+wait, n.lastDue)
+	return true
 }
 
 // fillStatus sets the status and the reader's flags of an entry.

@@ -39,11 +39,13 @@ type repairNotes struct {
 // An arrivedNote is a note whose bundle is not purged yet.
 type arrivedNote struct {
 	repair.Received
-	id     bundle.ID
-	purge  bundle.PurgeRecord
-	due    time.Duration // by Clock.Elapsed
-	waited bool          // the query has had its grace period
-	taken  bool          // the notice is recorded
+	id      bundle.ID
+	purge   bundle.PurgeRecord
+	age     time.Duration // on arrival
+	due     time.Duration // by Clock.Elapsed
+	lastDue time.Duration // beyond which a query is not postponed; 0 until it is
+	keyTime time.Duration // Config.KeyTime when it was last postponed
+	taken   bool          // the notice is recorded
 }
 
 func (rn *repairNotes) open(key identity.PrivateKey, tagKeys func() [][32]byte) {
@@ -79,7 +81,7 @@ func (rn *repairNotes) openAndQueue(o *Opening, ev chat.Arrived, b bundle.Bundle
 		o.done = append(o.done, ev)
 	case !slices.ContainsFunc(queue, func(other *arrivedNote) bool { return other.id == ev.ID }):
 		due := rn.Cfg.Clock.Elapsed() + time.Duration(len(queue))*noteInterval
-		queued = &arrivedNote{Received: n, id: ev.ID, purge: purge, due: due}
+		queued = &arrivedNote{Received: n, id: ev.ID, purge: purge, age: b.Hop.AgeDuration(), due: due}
 		rn.arrived[n.Device] = append(queue, queued)
 	}
 	return queued

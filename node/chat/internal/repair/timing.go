@@ -24,6 +24,10 @@ const (
 	// slow path adds the airtime of wrapBytes.
 	minGrace  = 4 * time.Second
 	wrapBytes = 2000
+	// KeyGrace is how much longer it may wait while other mail is arriving.
+	KeyGrace = 20 * time.Second
+	// backlogBytes is what a slow path may have to carry after an outage before a key gets its turn.
+	backlogBytes = 100_000
 
 	// exchangeBytes is the airtime of a short query, its answer and their two purges.
 	exchangeBytes = 800
@@ -86,6 +90,10 @@ func (p Path) Overdraft() time.Duration { return p.round(receiptBytes, receiptSh
 
 // Grace returns how long a reader waits before it reports that it lacks a message.
 func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
+
+// Backlog returns how much longer it waits for a query of some age. Whatever has held up the query
+// has held up other mail too, which is still arriving.
+func (p Path) Backlog(age time.Duration) time.Duration { return min(age, p.Airtime(backlogBytes)) }
 
 // PagePause returns the pause between two pages of a recheck, which all authors make at once.
 func (p Path) PagePause() time.Duration { return p.round(pageBytes, pageShare) }

@@ -1,0 +1,57 @@
+package users
+
+import (
+	"testing"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/node/chat/internal/chat"
+)
+
+// giveAllButKeys hands over what a node holds, except the bundles that carry keys.
+func giveAllButKeys(from, to *node) {
+	wraps := map[bundle.ID]bool{}
+	from.change(func() {
+		for id, h := range from.held {
+			wraps[id] = isWrap(h.b.Header)
+		}
+	})
+	giveOnly(from, to, func(id bundle.ID) bool { return !wraps[id] })
+}
+
+func TestAQueryThatOvertakesAKeyCausesNoNewKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage     time.Duration // that the query waits for
+		keyIsLate  time.Duration // behind the query
+		otherKeys  bool          // arrive meanwhile
+		wantResent int
+	}{
+		"after an outage":                 {outage: time.Minute, keyIsLate: 12 * time.Second},
+		"behind other keys":               {keyIsLate: 20 * time.Second, otherKeys: true},
+		"not on an idle channel":          {keyIsLate: 12 * time.Second, wantResent: 1},
+		"not long after an outage":        {outage: time.Minute, keyIsLate: 25 * time.Second, wantResent: 1},
+		"not behind keys that never stop": {keyIsLate: 30 * time.Second, otherKeys: true, wantResent: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scene(t, func(t *testing.T, p *pair) {
+				for _, n := range p.nodes {
+					n.change(func() { n.channel = chat.Channel{RateBps: 64_000, Nodes: 2} })
+				}
+				m := p.da.text(p.bob, "orders")
+				p.rest(20 * time.Second)
+				must(p.da.session().Retry(t.Context(), m.ID)) // asks without waiting
+				p.rest(2*time.Second + c.outage)
+				for range c.keyIsLate / time.Second {
+					giveAllButKeys(p.a, p.b)
+					p.rest(time.Second)
+					if c.otherKeys {
+						p.b.keyTime.Add(int64(time.Second))
+					}
+				}
+				p.exchange(time.Minute)
+				p.db.wantTexts(p.alice, "orders")
+				p.da.wantResent(m.ID, c.wantResent)
+			})
+		})
+	}
+}
