@@ -124,10 +124,14 @@ export class Turn {
     if (this.state === 'live') this.net.keys?.release();
   }
 
-  /** Ends the turn of a page that was frozen. Another page may have sent or discarded its recording. */
+  /** Ends the turn of a page that was frozen. Another page may have sent or discarded a saved recording. */
   leaveHeld() {
-    if (this.#outboxId) outbox.hide(this.#outboxId, false);
-    this.#done(this.#outboxId ? 'noted' : 'nothing');
+    if (!this.#outboxId) {
+      this.#sendAsVoiceNote();
+      return;
+    }
+    outbox.hide(this.#outboxId, false);
+    this.#done('noted');
   }
 
   /** Ends the turn at once and sends it as a voice note. */
