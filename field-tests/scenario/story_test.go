@@ -87,7 +87,7 @@ func everywhere(bin string) map[string]string {
 }
 
 // hears lets Bravo reach one of the two, by the air itself.
-func (f *field) hears(_ context.Context, node string) error {
+func (f *field) hears(ctx context.Context, node string) error {
 	for name, id := range map[string]string{"alpha": f.AlphaID, "charlie": f.CharlieID} {
 		if id != node {
 			if err := f.world.Cut("air", "bravo", name); err != nil {
@@ -97,9 +97,9 @@ func (f *field) hears(_ context.Context, node string) error {
 	}
 	switch node {
 	case f.AlphaID:
-		return f.world.Heal("air", "bravo", "alpha")
+		return f.beginContact(ctx, "alpha")
 	case f.CharlieID:
-		return f.world.Heal("air", "bravo", "charlie")
+		return f.beginContact(ctx, "charlie")
 	}
 	return nil
 }
