@@ -52,11 +52,11 @@ func (p *paths) patience() time.Duration {
 	return max(firstPatience<<min(p.schedule.unanswered/2, 3), 2*p.crowd()*p.exchange())
 }
 
-// retryPause is the time between unanswered requests. Where radios may return from a partition,
-// it grows with the length of the silence.
+// retryPause is the time between unanswered requests. Unless the interface has proved fast, a radio
+// may have lost them or may return from a partition, so it grows with the length of the silence.
 func (p *paths) retryPause(h *farHost, now time.Time) time.Duration {
 	longest := fastCheck
-	if p.thin > 0 {
+	if p.usual() != fast {
 		longest = min(max(shortestRetry, now.Sub(later(h.heard, h.since))/10), fastCheck)
 	}
 	first := max(time.Second, 2*p.patience())

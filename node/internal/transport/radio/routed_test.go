@@ -747,3 +747,20 @@ func TestIPv6Socket(t *testing.T) {
 		t.Errorf("got %q from %v (%v), want a request from %v", b, from, err, other)
 	}
 }
+
+// A lossy radio can drop all the first requests to the only known host.
+func TestTheOnlyKnownHostIsFoundAfterLostRequests(t *testing.T) {
+	for _, outage := range []time.Duration{2 * time.Minute, 5 * time.Minute, 8 * time.Minute} {
+		a := routedAt(64_000, 0)
+		a.during(t, func(t *testing.T) {
+			usual := a.drops
+			a.set(func() { a.drops = func(int, int, netip.Addr) bool { return true } })
+			for range 2 {
+				a.add(behindRouter).SetKnown([]netip.Addr{addrOf(0)})
+			}
+			time.Sleep(outage)
+			a.set(func() { a.drops = usual })
+			a.await("members", 90*time.Second, hasMembers(1))
+		})
+	}
+}
