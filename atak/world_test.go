@@ -232,7 +232,7 @@ func (u *fakeUser) sendTo(to PersonID, once string, m Message, body []byte) (Mes
 	w.later(func() {
 		if m.Kind == Place {
 			peer.messages = slices.DeleteFunc(peer.messages, func(o *fakeMessage) bool {
-				return o.Kind == Place && o.Peer.ID == u.self.ID && o.Position.Device == m.Position.Device
+				return !o.Out && o.Kind == Place && o.Peer.ID == u.self.ID && o.Position.Device == m.Position.Device
 			})
 		}
 		peer.messages = append(peer.messages, theirs)
