@@ -52,7 +52,7 @@ func (p *paths) patience() time.Duration {
 	return max(firstPatience<<min(p.schedule.unanswered/2, 3), 2*p.crowd()*p.exchange())
 }
 
-// retryPause is the time between unanswered requests. Unless the interface has proved fast, a radio
+// retryPause is the time between unanswered requests. Unless the routed paths have proved fast, a radio
 // may have lost them or may return from a partition, so it grows with the length of the silence.
 func (p *paths) retryPause(h *farHost, now time.Time) time.Duration {
 	longest := fastCheck

@@ -758,7 +758,7 @@ func TestTheOnlyKnownHostIsFoundAfterLostRequests(t *testing.T) {
 			for range 2 {
 				a.add(behindRouter).SetKnown([]netip.Addr{addrOf(0)})
 			}
-			time.Sleep(outage)
+			time.Sleep(outage) // virtual time, in which the pause between requests grows
 			a.set(func() { a.drops = usual })
 			a.await("members", 90*time.Second, hasMembers(1))
 		})
