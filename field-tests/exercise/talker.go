@@ -196,7 +196,7 @@ func (t *Talker) Speak(ctx context.Context, d time.Duration) Spurt {
 	due := time.Now()
 	for range s.packets {
 		due = due.Add(period)
-		if lost, stopped := t.awaitAnswer(ctx, s.id, due); stopped {
+		if lost, stopped := t.awaitStop(ctx, s.id, due); stopped {
 			s.Refusal = lost.Type + " " + lost.Reason
 			break
 		}
@@ -208,6 +208,17 @@ func (t *Talker) Speak(ctx context.Context, d time.Duration) Spurt {
 		}
 	}
 	return s
+}
+
+// awaitStop returns the event that stops a speaker, if one comes in time. A further grant is none:
+// it proposes another packet size, which a Talker does not take up within a spurt.
+func (t *Talker) awaitStop(ctx context.Context, spurt string, deadline time.Time) (talkEvent, bool) {
+	for {
+		e, answered := t.awaitAnswer(ctx, spurt, deadline)
+		if e.Type != "granted" {
+			return e, answered
+		}
+	}
 }
 
 // awaitAnswer returns the node's next answer about a spurt, if one comes in time.
