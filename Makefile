@@ -211,6 +211,8 @@ field: go
 	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
 	-$(STAGE) field-radios $(TEST) -tags field -timeout 0 -v -run Minutes ./field-tests/radios
+	-$(STAGE) field-moving sh -c 'sh .ci/setup ns3 && MOVING_SEEDS=3 $(TEST) -tags field -timeout 0 -parallel 3 -v -skip TestDrive ./field-tests/moving'
+	-$(STAGE) field-drive sh -c 'sh .ci/setup ns3 && MOVING_SEEDS=2 $(TEST) -tags field -timeout 0 -parallel 6 -v -run TestDrive ./field-tests/moving'
 	-$(STAGE) field-boards $(TEST) -tags field -timeout 0 -v ./field-tests/scenario/...
 	-$(STAGE) field-sim-boards $(TEST) -tags field -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
 	-$(STAGE) field-sim-large $(TEST) -tags field -timeout 0 -v -run LargeForces ./mesh/sim
@@ -226,6 +228,7 @@ field: go
 	-$(STAGE) field-live $(TEST) -tags field -timeout 0 -v -run Voice ./field-tests/live
 	-$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 0 ./field-tests/bench
 	-$(STAGE) field-bundle env FIELD=long $(TEST) -timeout 0 -run Bundle ./field-tests/repo
+	@grep -ah '^VOID' bin/logs/field-moving.log bin/logs/field-drive.log || true
 	@sh .ci/stage --summary
 
 # Only packages that have such a benchmark are compiled.
