@@ -70,6 +70,9 @@ func (v *verdict) conclude() {
 	v.t.Helper()
 	v.lag.add(v.air.takeLag())
 	if v.lag.fellBehind() {
+		for _, miss := range v.misses {
+			v.t.Logf("not judged: %s", miss)
+		}
 		line := fmt.Sprintf("VOID %s: ns-3 fell behind real time, so this run says nothing about the product. Repeat it on an idle machine. (%v)", v.t.Name(), v.lag)
 		voidRuns.Lock()
 		voidRuns.lines = append(voidRuns.lines, line)
