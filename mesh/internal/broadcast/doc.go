@@ -8,8 +8,8 @@
 //
 // Three mechanisms deliver an item, each catching what the one before missed:
 //
-//  1. Its origin pushes it, and elected relays repeat it for nodes out of range (as the
-//     relay sets of RFC 6621).
+//  1. Its origin pushes it, and elected relays repeat it for nodes that it reaches badly
+//     or not at all (as the relay sets of RFC 6621, weighted by measured loss).
 //  2. A node that hears a part of it, or its key, sends a negative acknowledgement after
 //     a random delay, unless it overhears one. Reed-Solomon parity answers (as NORM,
 //     RFC 5740).
@@ -103,7 +103,7 @@ type Host interface {
 	// Piece describes a piece of a file that a neighbour asks for, if it can be sent.
 	Piece(key Key, by Name) (Item, bool)
 	// Relay asks the host to fetch a file for a neighbour that finds no source. Beyond says
-	// that this node hears others that are out of the neighbour's range.
+	// that this node hears others that the neighbour reaches badly or not at all.
 	Relay(key Key, beyond bool)
 	Load(Key, Class) (Content, bool)
 	// Deliver takes a received item, and returns false if it does not match its key. Sole

@@ -43,6 +43,7 @@ type Engine struct {
 
 	archive  bool // this node serves one
 	seq      uint16
+	started  Time
 	active   Time // when an item came last
 	beacon   Time // when the digest needs a frame
 	probe    Time // when the rate needs a sample
@@ -75,8 +76,8 @@ type inventory struct {
 // New returns an engine without items.
 func New(now Time, c Config) *Engine {
 	e := &Engine{
-		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now, rekeyed: -never,
-		meter: newMeter(c.Rate, c.Overhead, c.FrameSize), pacer: pacer{share: maxShare}, near: neighbours{due: never},
+		cfg: c, host: c.Host, rand: rand.New(c.Rand), started: now, active: now, rekeyed: -never,
+		meter: newMeter(c.Rate, c.Overhead, c.FrameSize), pacer: pacer{share: maxShare}, near: neighbours{metric: metric{self: c.Self}, due: never},
 		talk: newTalker(), calls: callMeter{since: -never},
 	}
 	if c.Packet != nil {
@@ -245,7 +246,7 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 	for _, name := range e.near.beyond(from) {
 		have.target = name
 		switch to := e.near.get(name); {
-		case !e.near.relays(e.cfg.Self, 0, from, to):
+		case !e.near.relays(0, from, to):
 		case it.Class < Large && e.settled(now, from) && e.settled(now, to):
 			targets = append(targets, name)
 		default:

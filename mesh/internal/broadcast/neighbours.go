@@ -22,8 +22,10 @@ type neighbour struct {
 	// confirmed: it has stated our name. So it hears us, and its frames are no recording
 	// from before our start.
 	confirmed bool
-	probes    int           // comparisons sent to it while it was not confirmed
-	hears     map[Name]Time // when it last listed them
+	probes    int // comparisons sent to it while it was not confirmed
+	hears     map[Name]listing
+	delivery  deliveryRatio // of its frames to this node
+	grades    bool          // it states the grades of its links, and elects relays by them
 	archive   bool
 	silence   silence
 	talks     bool // it knows the records of talk
@@ -50,6 +52,12 @@ type neighbour struct {
 	repair, compares, echoes, purges limit.Bucket // what it can make us do
 }
 
+// A listing is what a neighbour has last said about a node that it hears.
+type listing struct {
+	at    Time
+	grade grade
+}
+
 // expires allows for four lost beacons.
 func (n *neighbour) expires() Time { return n.heard + max(5*n.interval, 20*time.Second) }
 
@@ -68,17 +76,23 @@ func (n *neighbour) reaches(o *neighbour) bool {
 	return n == o || there || back
 }
 
-func (n *neighbour) listed(now Time, r *record) {
-	maps.DeleteFunc(n.hears, func(_ Name, at Time) bool { return !r.partial || now-at > 64*n.interval })
-	for _, name := range r.words {
+// listed takes a NEIGHBOURS record, and the body of its frame's GRADES, if there is one.
+func (n *neighbour) listed(now Time, r *record, grades []byte) {
+	maps.DeleteFunc(n.hears, func(_ Name, l listing) bool { return !r.partial || now-l.at > 64*n.interval })
+	for i, name := range r.words {
+		l := listing{at: now, grade: unknown}
+		if n.grades {
+			l.grade = gradeAt(grades, i)
+		}
 		if _, known := n.hears[Name(name)]; known || len(n.hears) < maxNeighbours {
-			n.hears[Name(name)] = now
+			n.hears[Name(name)] = l
 		}
 	}
 }
 
 // neighbours is the two-hop neighbourhood, and the schedule for telling ours.
 type neighbours struct {
+	metric              // by which relays are elected
 	all    []*neighbour // by name
 	due    Time         // when the list needs a frame of its own
 	repeat int          // how many more frames should carry it
@@ -107,7 +121,7 @@ func (t *neighbours) add(now Time, name Name) *neighbour {
 		t.remove(t.all[i])
 	}
 	i, _ := t.search(name)
-	t.all = slices.Insert(t.all, i, &neighbour{name: name, since: now, asked: -never, stream: newStream(), hears: map[Name]Time{}})
+	t.all = slices.Insert(t.all, i, &neighbour{name: name, since: now, asked: -never, stream: newStream(), hears: map[Name]listing{}})
 	return t.all[i]
 }
 
@@ -137,24 +151,24 @@ func (t *neighbours) rate() int64 {
 	return rates[len(rates)/2]
 }
 
-// within returns a test for having heard a sender, or being gone.
+// within returns a test for hearing a sender as well as this node, or being gone.
 func (t *neighbours) within(sender *neighbour) func(Name) bool {
 	return func(name Name) bool {
 		n := t.get(name)
-		return n == nil || sender.reaches(n)
+		return n == nil || t.between(sender, n) <= t.outbound(n)
 	}
 }
 
-// beyond lists the neighbours that are out of a sender's range.
+// beyond lists the neighbours that a sender reaches better through this node than directly.
 func (t *neighbours) beyond(sender *neighbour) []Name {
-	return t.names(func(n *neighbour) bool { return n.confirmed && !sender.reaches(n) })
+	return t.names(func(n *neighbour) bool { return n.confirmed && t.through(sender, n) < t.between(sender, n) })
 }
 
-// hidden reports whether a neighbour hears a node that self does not.
-func (t *neighbours) hidden(self Name) bool {
+// hidden reports whether a neighbour hears a node that this one does not.
+func (t *neighbours) hidden() bool {
 	for _, n := range t.all {
 		for name := range n.hears {
-			if name != self && t.get(name) == nil {
+			if name != t.self && t.get(name) == nil {
 				return true
 			}
 		}
@@ -162,15 +176,34 @@ func (t *neighbours) hidden(self Name) bool {
 	return false
 }
 
-// relays reports whether self has the lowest name of those that reach both nodes. Names are
-// compared after an XOR with mix.
-func (t *neighbours) relays(self, mix Name, from, to *neighbour) bool {
-	return !slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.name^mix < self^mix && n.reaches(from) && n.reaches(to) })
+// relays reports whether this node is the best relay between two neighbours: the cheapest, and
+// among those the one with the lowest name. Names are compared after an XOR with mix.
+func (t *neighbours) relays(mix Name, from, to *neighbour) bool {
+	own := t.through(from, to)
+	return !slices.ContainsFunc(t.all, func(n *neighbour) bool {
+		if n == from || n == to {
+			return false
+		}
+		cost := t.between(from, n) + t.between(n, to)
+		better := cost < own || cost == own && n.name^mix < t.self^mix
+		return better && (n.grades || t.electsItself(n, mix, from, to))
+	})
+}
+
+// electsItself reports whether a neighbour that knows no grades will relay. It does so only between
+// nodes that do not hear each other at all, and only if it has the lowest name of those that reach both.
+func (t *neighbours) electsItself(relay *neighbour, mix Name, from, to *neighbour) bool {
+	precedes := func(n *neighbour) bool { return n.name^mix < relay.name^mix && n.reaches(from) && n.reaches(to) }
+	return !from.reaches(to) && relay.name^mix < t.self^mix && !slices.ContainsFunc(t.all, precedes)
 }
 
 // fill adds the list after a change, and after each period.
 func (t *neighbours) fill(now Time, b *builder, period time.Duration) {
-	room := (b.room() - 1) / 4
+	space := b.room() - 1
+	if slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.delivery.grade != good }) {
+		space -= recordOverhead + gradesSize(len(t.all))
+	}
+	room := max(space/4, 0)
 	if t.repeat == 0 && now-t.told < period || room < min(len(t.all), 16) {
 		return
 	}
@@ -181,6 +214,9 @@ func (t *neighbours) fill(now Time, b *builder, period time.Duration) {
 		} else {
 			r.words, r.unsure = slices.Insert(r.words, 0, uint32(n.name)), r.unsure+1
 		}
+	}
+	if grades, needed := t.gradesRecord(r.words); needed {
+		b.add(grades)
 	}
 	if b.add(r) {
 		t.due = never

@@ -80,7 +80,7 @@ func (e *Engine) elected(from *neighbour, key Key) []Name {
 	}
 	return slices.DeleteFunc(e.near.beyond(from), func(name Name) bool {
 		to := e.near.get(name)
-		return to.covered || !e.near.relays(e.cfg.Self, Name(key>>32), from, to)
+		return to.covered || !e.near.relays(Name(key>>32), from, to)
 	})
 }
 

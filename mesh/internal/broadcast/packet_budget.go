@@ -145,7 +145,7 @@ func (e *Engine) pause(now Time, air time.Duration) time.Duration {
 			most += 2 * air
 		}
 	}
-	if e.near.hidden(e.cfg.Self) {
+	if e.near.hidden() {
 		most += 5 * air
 	}
 	return air/8 + e.within(min(most, 8*air))

@@ -74,7 +74,7 @@ func (e *Engine) dispatchPacket(now Time, n *neighbour, r *record) {
 	case kindOffer:
 		e.onOffer(now, n, Offer{r.key, r.class, r.words[0]})
 	case kindNeighbours:
-		n.listed(now, r)
+		n.listed(now, r, nil)
 		if i := slices.Index(r.words, uint32(e.cfg.Self)); i >= 0 || !r.partial {
 			e.confirm(n, i >= 0)
 			if i < int(r.unsure) && now-e.near.told > e.timing().rtt {

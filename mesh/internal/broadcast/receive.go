@@ -26,6 +26,7 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 	e.measure(now, at, n, h, len(frame))
 	var payload usage
 	var digest []uint32
+	var grades []byte
 	for i := range records {
 		r := &records[i]
 		payload.count(r)
@@ -35,6 +36,10 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 		switch r.kind {
 		case kindDigest:
 			digest = r.words // the rest of the frame may explain it
+		case kindGrades:
+			grades = r.data
+		case kindNeighbours:
+			e.onNeighbours(now, n, r, grades)
 		case kindConfirm:
 			e.onConfirm(now, n, r, h.flags&flagRedundant != 0)
 		default:
@@ -58,11 +63,16 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 // greet updates the neighbour table from a header.
 func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n, t := e.near.get(from), e.timing()
+	interval := 2 * time.Second * time.Duration(h.interval)
+	if n != nil {
+		e.gradeFrame(now, n, h.seq)
+	}
 	if n == nil {
 		n = e.near.add(now, from)
 		if n == nil {
 			return nil
 		}
+		n.delivery = newDeliveryRatio(h.seq, e.missedBefore(now, h.seq, interval))
 		e.listNeighbours(now + t.slot + e.within(2*e.Window()))
 		e.in.seekAgain(now + t.rtt)
 		e.active = now
@@ -74,7 +84,8 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		e.kept.wake(now)
 	}
 	n.heard = now
-	n.interval = 2 * time.Second * time.Duration(h.interval)
+	n.interval = interval
+	n.grades = h.flags&flagGrades != 0
 	n.archive = h.flags&flagArchive != 0
 	n.talks = h.flags&flagTalks != 0
 	n.fetching = h.fetching
@@ -116,21 +127,23 @@ func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
 	case kindSums, kindList:
 		n.asked = now
 		e.onComparison(now, n, r)
-	case kindNeighbours:
-		n.listed(now, r)
-		i := slices.Index(r.words, uint32(e.cfg.Self))
-		if i >= 0 || !r.partial {
-			e.confirm(n, i >= 0)
-		}
-		if i >= 0 && i < int(r.unsure) && now-e.near.told > e.timing().rtt {
-			e.listNeighbours(now + e.within(2*e.Window()))
-		}
 	case kindEcho:
 		e.onEcho(now, n, r)
 	case kindKnown:
 		for _, key := range r.keys {
 			e.kept.confirm(key, n.name)
 		}
+	}
+}
+
+func (e *Engine) onNeighbours(now Time, n *neighbour, r *record, grades []byte) {
+	n.listed(now, r, grades)
+	i := slices.Index(r.words, uint32(e.cfg.Self))
+	if i >= 0 || !r.partial {
+		e.confirm(n, i >= 0)
+	}
+	if i >= 0 && i < int(r.unsure) && now-e.near.told > e.timing().rtt {
+		e.listNeighbours(now + e.within(2*e.Window()))
 	}
 }
 

@@ -328,6 +328,7 @@ func (e *Engine) fillDigest(now Time, b *builder) {
 
 // finish writes the header and accounts for the frame.
 func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
+	flags |= flagGrades
 	if e.archive {
 		flags |= flagArchive
 	}

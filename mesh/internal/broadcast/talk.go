@@ -88,12 +88,26 @@ func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	return s, until
 }
 
-// Relayed lists the neighbours whose talk this node is elected to pass on to nodes out of their
-// range. The second result says that some node is reached only through an earlier release.
+func (e *Engine) speechMetric() metric { return metric{self: e.cfg.Self, bothWays: true} }
+
+// WeakLinks returns the neighbours whose link is not good in both directions. The value is how
+// many good links it counts as in a route.
+func (e *Engine) WeakLinks() map[Name]int {
+	costs := map[Name]int{}
+	for _, n := range e.near.all {
+		if cost := e.speechMetric().outbound(n); cost > 1 {
+			costs[n.name] = cost
+		}
+	}
+	return costs
+}
+
+// Relayed lists the neighbours whose talk this node is elected to pass on to nodes that they
+// reach badly or not at all. The second result says that some node is reached only through an earlier release.
 func (e *Engine) Relayed(now Time) (from []Name, throughOlder bool) {
-	talkers := neighbours{all: slices.DeleteFunc(slices.Clone(e.near.all), func(n *neighbour) bool { return !n.talks || !e.settled(now, n) })}
+	talkers := neighbours{metric: e.speechMetric(), all: slices.DeleteFunc(slices.Clone(e.near.all), func(n *neighbour) bool { return !n.talks || !e.settled(now, n) })}
 	for _, n := range talkers.all {
-		elected := func(to Name) bool { return talkers.relays(e.cfg.Self, 0, n, talkers.get(to)) }
+		elected := func(to Name) bool { return talkers.relays(0, n, talkers.get(to)) }
 		if len(n.stream.state) > 0 && slices.ContainsFunc(talkers.beyond(n), elected) {
 			from = append(from, n.name)
 		}

@@ -21,6 +21,7 @@ const (
 	flagEchoWanted = 1 << 2 // much is in flight: one hearer is to say how far it has come
 	flagRedundant  = 1 << 3 // sent by every method of the medium, as the answers should be
 	flagTalks      = 1 << 4 // the sender knows the records of talk
+	flagGrades     = 1 << 5 // the sender grades its links: a list without GRADES has only good ones
 )
 
 var errMalformed = errors.New("broadcast: malformed frame")
@@ -74,6 +75,7 @@ const (
 	kindDirect
 	kindGot
 	kindCalls
+	kindGrades
 	kinds
 )
 
@@ -82,7 +84,7 @@ func (k kind) known(packet bool) bool {
 	switch k {
 	case kindBundle, kindState, kindOffer:
 		return packet
-	case kindConfirm, kindTalk, kindHead, kindMissing, kindDirect, kindGot, kindCalls:
+	case kindConfirm, kindTalk, kindHead, kindMissing, kindDirect, kindGot, kindCalls, kindGrades:
 		return !packet
 	}
 	return k != kindPadding && k < kinds
@@ -95,7 +97,7 @@ type record struct {
 	to    Name // want (0 for anybody), sums, list, echo, missing, direct, got
 	key   Key  // whole, symbols, purge, confirm
 
-	note, data   []byte // whole, symbols; data also purge, padding
+	note, data   []byte // whole, symbols; data also purge, padding, grades
 	size         int    // symbols: of the body; sums: of the set; echo: delay in ms
 	block, index uint8  // symbols
 
@@ -412,5 +414,7 @@ func (r *record) read(in *reader) {
 	case kindCalls:
 		r.size = int(in.fixed(1))
 		in.require(r.size <= 100)
+	case kindGrades:
+		r.data = in.rest()
 	}
 }

@@ -1,0 +1,177 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// A grade is the quality of one direction of a link on an IP channel. Grades are coarse, because
+// each change is told to the neighbours and can change routes.
+type grade uint8
+
+const (
+	good grade = iota
+	fair
+	poor
+	bad
+	unknown // the receiver does not say: it is of an earlier release, or on a packet radio
+
+	gradeBits = 2 // on the wire, for good to bad
+)
+
+// gradeLimits are the delivery ratios, in per cent, between each grade and the next worse one. A
+// link falls below the first and rises from the second, so that chance does not change its grade.
+var gradeLimits = [bad]struct{ fall, rise int }{good: {60, 75}, fair: {30, 45}, poor: {10, 20}}
+
+// unreachable is the cost between nodes that do not hear each other. It exceeds that of any two links.
+const unreachable = 1000
+
+// transmissions is about how often a frame must be sent until it arrives.
+func (g grade) transmissions() int { return 1 << g }
+
+const (
+	ratioFrames = 16 // the time constant of a delivery ratio
+	// startFrames is how many frames a neighbour may have sent unheard and still be taken for one
+	// that has just started. As many frames are credited to it.
+	startFrames = 4
+)
+
+// A deliveryRatio measures how many of a neighbour's frames arrive, from the gaps in their
+// sequence numbers. The zero value is a good link without samples.
+type deliveryRatio struct {
+	lost    int    // moving average, in parts of lossUnit
+	samples int    // at most ratioFrames
+	seq     uint16 // of the newest frame
+	grade   grade
+}
+
+// newDeliveryRatio begins with the first frame that is heard, after some that were missed. That
+// frame is no sample, since the worst link delivers one too. So a neighbour that was there unheard
+// is bad until further frames show otherwise.
+func newDeliveryRatio(seq uint16, missed int) deliveryRatio {
+	if missed < startFrames {
+		return deliveryRatio{seq: seq, samples: startFrames}
+	}
+	return deliveryRatio{seq: seq, lost: lossUnit, samples: 1, grade: bad}
+}
+
+// received counts a frame, and those before it that did not arrive. One that was overtaken stays
+// counted as lost.
+func (d *deliveryRatio) received(seq uint16) {
+	lost := int(int16(seq-d.seq)) - 1
+	if lost < 0 {
+		return
+	}
+	d.seq = seq
+	for range min(lost, 4*ratioFrames) {
+		d.sample(lossUnit)
+	}
+	d.sample(0)
+	percent := 100 - d.lost*100/lossUnit
+	for d.grade < bad && percent < gradeLimits[d.grade].fall {
+		d.grade++
+	}
+	for d.grade > good && percent >= gradeLimits[d.grade-1].rise {
+		d.grade--
+	}
+}
+
+func (d *deliveryRatio) sample(lost int) {
+	d.samples = min(d.samples+1, ratioFrames)
+	d.lost += (lost - d.lost) / d.samples
+}
+
+// gradeFrame counts a frame of a known neighbour. The others are told
+// soon of a link that has become worse, and with the next beacons of one that has become better.
+func (e *Engine) gradeFrame(now Time, n *neighbour, seq uint16) {
+	before := n.delivery.grade
+	n.delivery.received(seq)
+	switch {
+	case n.delivery.grade > before:
+		e.listNeighbours(now + e.within(2*e.Window()))
+	case n.delivery.grade < before:
+		e.listNeighbours(never)
+	}
+}
+
+// missedBefore estimates how many frames a new neighbour has sent unheard while this node ran.
+func (e *Engine) missedBefore(now Time, seq uint16, interval time.Duration) int {
+	return min(int(seq-1), int((now-e.started)/max(interval, time.Second)))
+}
+
+// gradeOf returns the grade that the neighbour states for the frames of a node.
+func (n *neighbour) gradeOf(name Name) grade {
+	l, listed := n.hears[name]
+	switch {
+	case listed:
+		return l.grade
+	case n.grades:
+		return bad
+	}
+	return unknown
+}
+
+// A metric gives the costs of the links around this node, for one kind of traffic.
+type metric struct {
+	self Name
+	// bothWays says that a link counts with its worse direction, and that twice. Speech needs that:
+	// a request and its repair must both cross the link within moments.
+	bothWays bool
+}
+
+// cost is that of a link with a grade in each direction. An unknown direction is taken to be like
+// the other, and good if both are unknown.
+func (m metric) cost(forward, reverse grade) int {
+	switch {
+	case forward == unknown && reverse == unknown:
+		forward, reverse = good, good
+	case forward == unknown:
+		forward = reverse
+	case reverse == unknown:
+		reverse = forward
+	}
+	if m.bothWays {
+		worse := max(forward, reverse).transmissions()
+		return worse * worse
+	}
+	return forward.transmissions()
+}
+
+// between is the cost from one neighbour to another.
+func (m metric) between(from, to *neighbour) int {
+	switch {
+	case from == to:
+		return 0
+	case !from.reaches(to):
+		return unreachable
+	}
+	return m.cost(to.gradeOf(from.name), from.gradeOf(to.name))
+}
+
+// inbound is the cost from a neighbour to this node.
+func (m metric) inbound(n *neighbour) int { return m.cost(n.delivery.grade, n.gradeOf(m.self)) }
+
+// outbound is the cost from this node to a neighbour.
+func (m metric) outbound(n *neighbour) int { return m.cost(n.gradeOf(m.self), n.delivery.grade) }
+
+// through is the cost from one neighbour to another through this node.
+func (m metric) through(from, to *neighbour) int { return m.inbound(from) + m.outbound(to) }
+
+// gradesRecord returns the grades of the neighbours in a list, and false if all are good.
+func (t *neighbours) gradesRecord(names []uint32) (r record, needed bool) {
+	r = record{kind: kindGrades, data: make([]byte, gradesSize(len(names)))}
+	for i, name := range names {
+		r.data[i*gradeBits/8] |= byte(t.get(Name(name)).delivery.grade) << (i * gradeBits % 8)
+	}
+	return r, slices.ContainsFunc(r.data, func(b byte) bool { return b != 0 })
+}
+
+func gradesSize(names int) int { return (names*gradeBits + 7) / 8 }
+
+// gradeAt returns the grade of the name at an index of a list. Those beyond the end are good.
+func gradeAt(grades []byte, i int) grade {
+	if i*gradeBits/8 >= len(grades) {
+		return good
+	}
+	return grade(grades[i*gradeBits/8]>>(i*gradeBits%8)) & bad
+}

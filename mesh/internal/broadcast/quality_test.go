@@ -1,0 +1,195 @@
+package broadcast
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// fade gives each direction of each link its own chance of delivering a frame.
+func (w *world) fade(delivery func(from, to int) float64) {
+	r := rand.New(rand.NewPCG(w.rand.Uint64(), 1))
+	w.deaf = func(from, to int) bool { return r.Float64() >= delivery(from, to) }
+}
+
+// byDistance is the delivery in a column, from the chances for one gap, two and so on.
+func byDistance(chances ...float64) func(from, to int) float64 {
+	return func(from, to int) float64 {
+		if gaps := max(from-to, to-from); gaps <= len(chances) {
+			return chances[gaps-1]
+		}
+		return 0
+	}
+}
+
+// percentOfTime samples a condition each second for ten minutes.
+func (w *world) percentOfTime(holds func() bool) float64 {
+	const samples = 600
+	count := 0
+	for range samples {
+		w.run(sec)
+		if holds() {
+			count++
+		}
+	}
+	return 100 * float64(count) / samples
+}
+
+func (s *station) relaysTalkOf(o *station) bool {
+	from, _ := s.Relayed(s.w.now)
+	return slices.Contains(from, o.cfg.Self)
+}
+
+func TestALuckyFrameDoesNotReplaceARelay(t *testing.T) {
+	oneWay := func(from, to int) float64 {
+		if from == 2 && to == 0 {
+			return .1
+		}
+		return .96
+	}
+	for name, delivery := range map[string]func(from, to int) float64{
+		"never": byDistance(.96), "rarely": byDistance(.96, .05), "often": byDistance(.96, .3), "one way": oneWay, "weak hops": byDistance(.85, .05),
+	} {
+		for seed := range uint64(3) {
+			w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, seed)
+			w.talkers(3)
+			w.fade(delivery)
+			w.run(2 * time.Minute)
+			got := w.percentOfTime(func() bool { return w.all[1].relaysTalkOf(w.all[0]) && w.all[1].relaysTalkOf(w.all[2]) })
+			if got < 99 {
+				t.Errorf("%s, seed %d: the middle node relays for both ends %.1f %% of the time, want 99 %%", name, seed, got)
+			}
+		}
+	}
+}
+
+// Stations 1 and 2 both hear 0 and 3, but the links of the one with the lower name are weak.
+func TestTheRelayWithTheBetterLinksIsElected(t *testing.T) {
+	w := newWorld(t, radio{nodes: 4, bps: 1_000_000}, 1)
+	weak, strong := w.all[1], w.all[2]
+	if strong.cfg.Self < weak.cfg.Self {
+		weak, strong = strong, weak
+	}
+	w.talkers(4)
+	w.fade(func(from, to int) float64 {
+		switch {
+		case max(from-to, to-from) == 3:
+			return 0
+		case from == weak.index && to == 3:
+			return .3
+		}
+		return 1
+	})
+	w.run(3 * time.Minute)
+	if got := w.percentOfTime(func() bool { return strong.relaysTalkOf(w.all[0]) }); got < 99 {
+		t.Errorf("the better relay is elected %.1f %% of the time, want 99 %%", got)
+	}
+}
+
+// pushes reports whether a station passes on an item of another unasked.
+func (s *station) pushes(from *station) bool {
+	it := s.w.invent(Key(s.w.rand.Uint64()), Mail, 300)
+	s.relay(s.w.now, it, s.near.get(from.cfg.Self))
+	defer s.Remove(s.w.now, it.Key)
+	return s.out.find(it.Key) != nil
+}
+
+func TestItemsAreRelayedOnlyInTheWeakDirection(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
+	w.fade(func(from, to int) float64 {
+		if from == 0 && to == 2 {
+			return .15
+		}
+		return 1
+	})
+	w.run(2 * time.Minute)
+	if got := w.percentOfTime(func() bool { return w.all[1].pushes(w.all[0]) }); got < 95 {
+		t.Errorf("items are relayed beside the weak direction %.1f %% of the time, want 95 %%", got)
+	}
+	if got := w.percentOfTime(func() bool { return w.all[1].pushes(w.all[2]) }); got > 5 {
+		t.Errorf("items are relayed beside the good direction %.1f %% of the time, want 5 %% at most", got)
+	}
+}
+
+func TestALinkThatRecoversNeedsNoRelay(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
+	w.talkers(3)
+	w.fade(byDistance(1, .3))
+	w.run(2 * time.Minute)
+	if !w.all[1].relaysTalkOf(w.all[0]) {
+		t.Fatal("a weak link has no relay")
+	}
+	w.deaf = nil
+	w.run(2 * time.Minute)
+	if weak := w.all[0].WeakLinks(); w.all[1].relaysTalkOf(w.all[0]) || len(weak) > 0 {
+		t.Errorf("after two minutes without loss the weak links are %v, want none and no relay", weak)
+	}
+}
+
+func TestGradesCostNothingOnACleanChannel(t *testing.T) {
+	w := newWorld(t, radio{nodes: 8, bps: 64_000}, 1)
+	w.work(false, &outcome{})
+	if got := w.bytes[kindGrades]; got != 0 {
+		t.Errorf("GRADES take %d bytes, want 0", got)
+	}
+}
+
+// A neighbourhood is the table of a node with the name 5, which hears all others well.
+type neighbourhood map[Name]map[Name]grade // what each neighbour lists
+
+func (lists neighbourhood) table() *neighbours {
+	t := &neighbours{metric: metric{self: 5}}
+	for name, list := range lists {
+		n := t.add(0, name)
+		n.confirmed = true
+		n.grades = !slices.Contains(slices.Collect(maps.Values(list)), unknown)
+		for heard, g := range list {
+			n.hears[heard] = listing{grade: g}
+		}
+	}
+	return t
+}
+
+func TestARelayOfAnEarlierReleaseIsReliedOnOnlyWhereItRelays(t *testing.T) {
+	earlier := map[Name]grade{1: unknown, 2: unknown}
+	for name, c := range map[string]struct {
+		lists neighbourhood
+		want  bool
+	}{
+		"it has the lower name":   {neighbourhood{1: {3: good, 5: good}, 2: {3: good, 5: good}, 3: earlier}, false},
+		"it has the higher name":  {neighbourhood{1: {7: good, 5: fair}, 2: {7: good, 5: fair}, 7: earlier}, true},
+		"it counts on a bad link": {neighbourhood{1: {3: good, 5: good}, 2: {3: good, 5: good, 1: bad}, 3: earlier}, true},
+		"the receiver is earlier": {neighbourhood{1: {2: poor, 5: good}, 2: {1: unknown}}, true},
+		"both ends are earlier":   {neighbourhood{1: {2: unknown}, 2: {1: unknown}}, false},
+	} {
+		near := c.lists.table()
+		from, to := near.get(1), near.get(2)
+		if got := slices.Contains(near.beyond(from), to.name) && near.relays(0, from, to); got != c.want {
+			t.Errorf("%s: this node relays = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// FuzzGrades has a neighbour state any grades for any list. Each link must keep a cost.
+func FuzzGrades(f *testing.F) {
+	f.Add([]byte{0x1b}, []byte{1, 0, 0, 0, 7, 0, 0, 0, 8})
+	f.Add([]byte{}, []byte{0x80, 0, 0, 0, 7})
+	f.Add([]byte{0xff, 0xff, 0xff}, []byte{0x7f})
+	f.Fuzz(func(t *testing.T, grades, list []byte) {
+		s := newWorld(t, radio{nodes: 1, bps: 64_000}, 1).all[0]
+		frame := frameOf(1, record{kind: kindGrades, data: grades})
+		frame[0] |= flagGrades
+		frame = append(append(frame, byte(kindNeighbours)<<3, byte(len(list))), list...)
+		if s.Receive(0, 0, 2, frame) != nil {
+			return
+		}
+		for name, l := range s.near.get(2).hears {
+			if l.grade > bad {
+				t.Errorf("%d has the grade %d, want %d at most", name, l.grade, bad)
+			}
+		}
+		s.WeakLinks()
+	})
+}
