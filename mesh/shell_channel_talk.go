@@ -121,6 +121,7 @@ func (t *channelTalk) report(now time.Duration, e *broadcast.Engine) time.Durati
 	status.Streams = s.Streams
 	status.Repair = s.Repair
 	status.Blocked = s.Blocked
+	status.WeakLinks = t.weakLinks(e)
 	if now >= t.elected+relayPeriod {
 		var from []broadcast.Name
 		from, status.NeedsLinks = e.Relayed(now)
@@ -131,4 +132,15 @@ func (t *channelTalk) report(now time.Duration, e *broadcast.Engine) time.Durati
 		t.handler.Status(status)
 	}
 	return next
+}
+
+// weakLinks includes neighbours without a state, so that a link has its cost before it has routes.
+func (t *channelTalk) weakLinks(e *broadcast.Engine) map[identity.NodeID]int {
+	costs := map[identity.NodeID]int{}
+	for name, cost := range e.WeakLinks() {
+		if id := t.host.node(name); t.host.contacts[id] == name {
+			costs[id] = cost
+		}
+	}
+	return costs
 }

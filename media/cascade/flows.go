@@ -246,9 +246,9 @@ func (br *branch) end() {
 	br.link.post(aim{label: br.label}.append(nil))
 }
 
-// forwardIfNew forwards a neighbour's frame unless it is a duplicate. This prevents loops, even
-// while the routes of different nodes disagree.
-func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) {
+// forwardIfNew forwards a neighbour's frame unless it is a duplicate, and reports whether it was
+// new. This prevents loops, even while the routes of different nodes disagree.
+func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) bool {
 	f := d.flow
 	if now > f.lastUsed+time.Minute || f.class != Control && now > f.lastUsed+10*time.Second {
 		f.seen = datagram.Window{} // the sequence numbers may have wrapped around
@@ -256,9 +256,11 @@ func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) {
 	if f.seen.Highest == 0 {
 		f.seen.Highest = 1<<16 + uint64(seq)
 	}
-	if f.seen.First(datagram.Nearest(f.seen.Highest, seq)) {
+	isNew := f.seen.First(datagram.Nearest(f.seen.Highest, seq))
+	if isNew {
 		b.forward(now, f, d.link, seq, data)
 	}
+	return isNew
 }
 
 // forward sends a frame on every branch except that of the link it came from, delivers it to local

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"outrider/media/cascade/internal/hop"
 	"outrider/mesh/identity"
 )
 
@@ -110,7 +109,7 @@ func (m *medium) Message(from identity.NodeID, raw []byte) {
 	}
 	o := opening{label: uint64(mark(shortOf(origin)))<<32 | uint64(s.id), origin: origin, id: s.id, kind: s.kind, to: b.destinations(s)}
 	served := 0 // destinations of the flow before this frame
-	if f := b.flows.all[flowID{shortOf(origin), s.id}]; f != nil && len(f.kept) > 0 {
+	if f := b.flows.all[flowID{shortOf(origin), s.id}]; f != nil {
 		served = len(b.targets(f))
 	}
 	switch d := l.feeds[o.label]; {
@@ -129,18 +128,22 @@ func (m *medium) Message(from identity.NodeID, raw []byte) {
 			b.dropFeed(other)
 		}
 	}
-	if served > 0 && len(b.targets(d.flow)) > served {
-		b.castKept(now, d)
+	widened := served > 0 && len(b.targets(d.flow)) > served
+	if widened {
+		b.plan(now, d.flow)
+		d.castAgain(d.flow.kept)
 	}
-	b.forwardIfNew(now, d, s.seq, s.data)
+	isNew := b.forwardIfNew(now, d, s.seq, s.data)
+	if widened && !isNew && s.class != Control { // speech is not kept
+		d.castAgain([]keptFrame{{seq: s.seq, data: s.data}})
+	}
 }
 
-// castKept broadcasts a flow's kept frames for the new destinations of a feed. A relay may overhear
-// a frame from another relay before it gets the copy that names it, which is then a duplicate.
-func (b *Bus) castKept(now hop.Time, d *feed) {
+// castAgain broadcasts frames for the new destinations of a feed. A relay may overhear a frame from
+// further away before it gets the copy that names it, which is then a duplicate.
+func (d *feed) castAgain(frames []keptFrame) {
 	f := d.flow
-	b.plan(now, f)
-	for _, k := range f.kept {
+	for _, k := range frames {
 		for _, c := range f.casts {
 			c.send(f, d.link, k.seq, k.data)
 		}

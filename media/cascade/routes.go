@@ -144,6 +144,7 @@ func (l *link) cost() int {
 	c := 10 + int(l.rtt.Milliseconds()) + 20_000_000/l.rate
 	if l.medium != nil { // cheaper than a link over the same channel, since all neighbours share it
 		c = 10 + 10_000_000/int(max(l.medium.status.RateBps, 100))
+		c *= max(l.medium.status.WeakLinks[l.node], 1)
 	}
 	if l.rate < VoiceRate {
 		c += thinCost

@@ -24,8 +24,12 @@ type SharedStatus struct {
 	Streams int
 	Repair  time.Duration // how long the repair of a lost packet takes
 	Blocked bool          // no further speech can be sent now
-	// Relayed are the neighbours whose traffic this node is to pass on to nodes out of their range.
+	// Relayed are the neighbours whose traffic this node is to pass on to nodes that they reach badly
+	// or not at all.
 	Relayed []identity.NodeID
+	// WeakLinks has the neighbours whose link loses many frames in either direction. The value is how
+	// many good links it counts as in a route.
+	WeakLinks map[identity.NodeID]int
 	// NeedsLinks says that some node is reached only through a neighbour of an earlier release.
 	NeedsLinks bool
 }
