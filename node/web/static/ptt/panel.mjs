@@ -19,12 +19,24 @@ import * as sound from './sound.mjs';
 
 const END_STATES = ['heard', 'noted', 'failed'];
 const RESULT_MS = 6000;
+const MOST_NAMES = 3; // in the status line; the dialog marks all
 
 /**
  * When the result of each press was first shown.
  * @type {WeakMap<object, number>}
  */
 const resultShownAt = new WeakMap();
+
+/**
+ * Returns the result of a press that has ended, as a style name and a text.
+ * @param {import('./speak.mjs').Turn} turn @returns {[string, string]}
+ */
+function resultOf({ state: end, why, missed }) {
+  if (end === 'failed') return ['bad', t(why === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')];
+  if (missed.length === 0) return [end, t(`net.end.${end}`)];
+  const names = missed.slice(0, MOST_NAMES).map((m) => nameText({ id: m.user, name: m.name })).join(', ');
+  return ['note', t('net.end.missed', { names: missed.length > MOST_NAMES ? `${names} +${missed.length - MOST_NAMES}` : names })];
+}
 
 /**
  * Returns a channel's status as a style name and a text.
@@ -48,10 +60,9 @@ function stateOf(net) {
       resultShownAt.set(turn, performance.now());
       setTimeout(() => changed('nets'), RESULT_MS + 50);
     }
-    if (performance.now() - Number(resultShownAt.get(turn)) < RESULT_MS) {
-      return turn.state === 'failed' ? ['bad', t(turn.why === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')] : [turn.state, t(`net.end.${turn.state}`)];
-    }
+    if (performance.now() - Number(resultShownAt.get(turn)) < RESULT_MS) return resultOf(turn);
   }
+  if (turn?.state === 'waiting' && turn.noted) return ['noted', t('net.end.noted')];
   if (!net.connected) return ['wait', t('net.connecting')];
   const others = net.members.filter((m) => m.user !== net.user);
   return ['quiet', t('net.listening', { some: others.filter((m) => net.listens(m.user)).length, all: others.length })];
@@ -103,7 +114,7 @@ function showSettings(net) {
   const recent = h('section', h('h3', t('net.history')), replays);
   const paint = () => {
     reconcile(list, net.members.filter((m) => m.user !== net.user), (/** @type {any} */ m) => m.user,
-      (/** @type {any} */ m) => `${net.listens(m.user)} ${m.name}`, (/** @type {any} */ m) => memberRow(m, net.listens(m.user)));
+      (/** @type {any} */ m) => `${memberStatus(net, m.user)} ${m.name}`, (/** @type {any} */ m) => memberRow(m, memberStatus(net, m.user)));
     reconcile(replays, net.player.history, (/** @type {Played} */ x) => x.spurt.user + x.spurt.id, (/** @type {Played} */ x) => x.spurt.frames.length, (/** @type {Played} */ x) => replayRow(net, x));
     recent.hidden = net.player.history.length === 0;
   };
@@ -125,8 +136,15 @@ function replayRow(net, { spurt, at }) {
     h('span', { class: 'quiet' }, minutes(spurt.frames.length * FRAME_S)), h('span', { class: 'row-time' }, clock(new Date(at).toISOString()))));
 }
 
-/** @param {import('./net.mjs').Member} m @param {boolean} listens */
-function memberRow(m, listens) {
+/** @param {Net} net @param {string} user */
+function memberStatus(net, user) {
+  const status = t(net.listens(user) ? 'net.listens' : 'net.away');
+  const missed = now.turn?.net === net && now.turn.missed.some((m) => m.user === user);
+  return missed ? t('net.missed', { status }) : status;
+}
+
+/** @param {import('./net.mjs').Member} m @param {string} status */
+function memberRow(m, status) {
   const who = { id: m.user, name: m.name };
   const percent = h('span', { class: 'quiet' }, percentText(sound.volumeOf(m.user)));
   const volume = h('input', { type: 'range', min: 20, max: 200, step: 20, value: sound.volumeOf(m.user), 'aria-label': t('net.volume', { name: nameText(who) }), 'data-focus': 'volume' });
@@ -136,7 +154,7 @@ function memberRow(m, listens) {
     replace(percent, percentText(Number(volume.value)));
     save();
   });
-  return h('li', name(who), h('span', { class: 'quiet' }, t(listens ? 'net.listens' : 'net.away')), volume, percent);
+  return h('li', name(who), h('span', { class: 'quiet' }, status), volume, percent);
 }
 
 const bar = h('nav', { class: 'net-bar', id: 'nets' });

@@ -9,6 +9,7 @@ import { FRAME_S } from '../voice/nets.mjs';
 import { noteOf } from '../voice/note.mjs';
 import { stopPlaying } from '../voice/play.mjs';
 import { PRECEDENCES } from '../ui/parts.mjs';
+import { Audience } from './audience.mjs';
 import { hex, placeOf } from './net.mjs';
 import * as ogg from './ogg.mjs';
 import { Encoder } from './opus.mjs';
@@ -24,7 +25,7 @@ const MIN_FRAMES = 7; // fewer frames are an accidental press
 const SAVE_EVERY = 50; // frames
 
 /**
- * Turns that may still become voice notes.
+ * Turns that have not ended. They may still become voice notes.
  * @type {Set<Turn>}
  */
 const undecided = new Set();
@@ -52,6 +53,13 @@ export class Turn {
   held = true;
   /** Recording ended while the user spoke: the microphone or encoder failed, or the time was up. */
   interrupted = false;
+  /** The voice note is sent. The turn may still wait for confirmations. */
+  noted = false;
+  /**
+   * The members who have not confirmed a turn that was live to its end. It is set when the wait ends.
+   * @type {import('./net.mjs').Member[]}
+   */
+  missed = [];
   /** @type {Uint8Array[]} */
   frames = [];
   #sent = 0; // frames
@@ -59,8 +67,7 @@ export class Turn {
   #framesPerPacket = 1;
   /** @type {Promise<unknown>} */
   #sending = Promise.resolve();
-  /** @type {Set<string>} */
-  #heardBy = new Set();
+  #audience;
   #outboxId = '';
   #savedFrames = 0;
   #tailTimer = 0;
@@ -72,6 +79,7 @@ export class Turn {
   constructor(net, precedence) {
     this.net = net;
     this.precedence = precedence;
+    this.#audience = new Audience(net);
     undecided.add(this);
     this.#open().catch((e) => {
       this.why = e.name;
@@ -137,7 +145,7 @@ export class Turn {
   /** Ends the turn at once and sends it as a voice note. */
   cutOff() {
     this.releaseFloor();
-    this.#sendAsVoiceNote();
+    this.#endAsVoiceNote();
   }
 
   /** @param {Turn['state']} next */
@@ -195,9 +203,8 @@ export class Turn {
       sound.tone('go');
       this.#send(this.#framesPerPacket);
     } else if (this.state === 'waiting') {
-      e.users?.forEach((user) => this.#heardBy.add(user));
-      if (this.#allOthers((user) => this.#heardBy.has(user))) this.#done('heard');
-      else if (!this.#allOthers((user) => this.#heardBy.has(user) || this.net.listens(user))) this.#sendAsVoiceNote();
+      this.#audience.confirm(e.users ?? []);
+      this.#reviewConfirmations();
     } else if (e.type !== 'people' && (this.state === 'asking' || this.state === 'live')) {
       if (e.type === 'away') this.net.say({ type: 'release' });
       if (this.state === 'live') this.net.keys?.release();
@@ -207,11 +214,13 @@ export class Turn {
     }
   }
 
-  /**
-   * Reports whether predicate holds for every other member.
-   * @param {(user: string) => boolean} predicate
-   */
-  #allOthers(predicate) { return this.net.members.every((m) => m.user === this.net.user || predicate(m.user)); }
+  /** Sends the voice note as soon as somebody needs it, and ends the turn when no confirmation is due. */
+  #reviewConfirmations() {
+    if (this.#audience.needsNote()) this.#sendVoiceNote();
+    if (this.#audience.mayConfirm()) return;
+    if (this.noted || this.#audience.needsNote()) this.#endAsVoiceNote();
+    else this.#done('heard');
+  }
 
   #freeMicrophone() {
     if (!this.#stopCapture) return false;
@@ -229,20 +238,26 @@ export class Turn {
     this.#send(1);
     await this.#sending;
     if (!undecided.has(this)) return;
+    const whole = this.state === 'live';
+    if (this.state !== 'note') this.net.say({ type: 'release', whole });
+    if (!whole) {
+      this.#endAsVoiceNote();
+      return;
+    }
+    this.net.keys?.release();
     // A compliance archive receives only messages, not live audio. So if there is an archive, a
     // voice note is always sent.
-    const whole = this.state === 'live' && this.#allOthers((user) => this.net.listens(user)) && !(state.archive?.readers?.length > 0);
-    if (this.state !== 'note') this.net.say({ type: 'release', whole });
-    if (this.state === 'live') this.net.keys?.release();
-    if (!whole) {
-      this.#sendAsVoiceNote();
-    } else if (this.#allOthers(() => false)) {
+    if (state.archive?.readers?.length > 0) {
+      this.#sendVoiceNote();
+    } else if (this.#audience.unconfirmed().length === 0) {
       this.#done('nothing'); // nobody else is in the group
-    } else {
-      this.#setState('waiting');
+      return;
+    } else if (!this.#audience.needsNote()) {
       this.#saveToOutbox();
-      this.#timer = setTimeout(() => this.#sendAsVoiceNote(), CONFIRM_TIMEOUT_MS);
     }
+    this.#setState('waiting');
+    this.#timer = setTimeout(() => this.#endAsVoiceNote(), CONFIRM_TIMEOUT_MS);
+    this.#reviewConfirmations();
   }
 
   /**
@@ -258,14 +273,22 @@ export class Turn {
     this.#savedFrames = this.frames.length;
   }
 
-  #sendAsVoiceNote() {
+  #sendVoiceNote() {
+    if (this.noted) return;
     if (this.#outboxId && this.#savedFrames === this.frames.length) {
       outbox.release(this.#outboxId);
       outbox.hide(this.#outboxId, false);
     } else {
       this.#saveToOutbox({});
     }
-    this.#done(this.#outboxId ? 'noted' : 'nothing');
+    this.noted = this.#outboxId !== '';
+    changed('nets');
+  }
+
+  #endAsVoiceNote() {
+    this.#sendVoiceNote();
+    if (this.noted && this.state === 'waiting') this.missed = this.#audience.unconfirmed();
+    this.#done(this.noted ? 'noted' : 'nothing');
   }
 
   /** @param {Turn['state']} end */
