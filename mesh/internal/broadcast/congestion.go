@@ -77,7 +77,9 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if !n.confirmed {
 		return
 	}
-	m.received(lost, max(wait, 0))
+	if !e.bypassed(n) {
+		m.received(lost, max(wait, 0))
+	}
 	e.dropStrayRate(now)
 	e.talk.waited(now, wait/2) // on a channel that is so full, an echo may never come
 

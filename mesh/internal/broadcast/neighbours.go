@@ -61,6 +61,9 @@ type listing struct {
 // expires allows for four lost beacons.
 func (n *neighbour) expires() Time { return n.heard + max(5*n.interval, 20*time.Second) }
 
+// silent reports whether three beacons in a row are missing.
+func (n *neighbour) silent(now Time) bool { return now-n.heard > 3*n.interval }
+
 // busyUntil is until when it sends classes before end.
 func (n *neighbour) busyUntil(end Class) (at Time) {
 	for _, t := range n.busy[:end] {

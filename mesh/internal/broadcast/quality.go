@@ -21,7 +21,7 @@ const (
 
 // gradeLimits are the delivery ratios, in per cent, between each grade and the next worse one. A
 // link falls below the first and rises from the second, so that chance does not change its grade.
-var gradeLimits = [bad]struct{ fall, rise int }{good: {60, 75}, fair: {30, 45}, poor: {10, 20}}
+var gradeLimits = [bad]struct{ fall, rise int }{good: {60, 85}, fair: {30, 45}, poor: {10, 20}}
 
 // unreachable is the cost between nodes that do not hear each other. It exceeds that of any two links.
 const unreachable = 1000
@@ -91,6 +91,18 @@ func (e *Engine) gradeFrame(now Time, n *neighbour, seq uint16) {
 		e.listNeighbours(now + e.within(2*e.Window()))
 	case n.delivery.grade < before:
 		e.listNeighbours(never)
+	}
+}
+
+// doubtSilentLinks takes the grade good from neighbours that have fallen silent. A link that fades
+// fast would otherwise keep it, because losses show only in a later frame. That frame restores the
+// grade if none were lost.
+func (e *Engine) doubtSilentLinks(now Time) {
+	for _, n := range e.near.all {
+		if n.delivery.grade == good && n.silent(now) {
+			n.delivery.grade = fair
+			e.listNeighbours(never)
+		}
 	}
 }
 

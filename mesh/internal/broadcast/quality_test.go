@@ -193,3 +193,36 @@ func FuzzGrades(f *testing.F) {
 		s.WeakLinks()
 	})
 }
+
+func TestSpeechIsNotRepairedOverALinkThatARelayBypasses(t *testing.T) {
+	requests := func(nodes int) int {
+		w := newWorld(t, radio{nodes: nodes, bps: 1_000_000}, 1)
+		w.talkers(nodes)
+		w.fade(func(from, to int) float64 {
+			if from+to == 1 {
+				return .3
+			}
+			return 1
+		})
+		w.run(2 * time.Minute)
+		before := w.bytes[kindMissing]
+		w.all[0].speak(time.Minute)
+		return w.bytes[kindMissing] - before
+	}
+	if alone, relayed := requests(2), requests(3); relayed*10 >= alone {
+		t.Errorf("requests take %d bytes beside a relay, want less than a tenth of the %d without one", relayed, alone)
+	}
+}
+
+func TestASilentNeighbourGetsARelayBeforeItsContactEnds(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
+	w.talkers(3)
+	w.fade(byDistance(1))
+	w.run(12 * sec)
+	if w.all[0].near.get(w.all[2].cfg.Self) == nil {
+		t.Fatal("the contact has ended already")
+	}
+	if !w.all[1].relaysTalkOf(w.all[0]) {
+		t.Error("no relay is elected after 12 s of silence")
+	}
+}

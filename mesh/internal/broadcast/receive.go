@@ -76,7 +76,7 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		e.listNeighbours(now + t.slot + e.within(2*e.Window()))
 		e.in.seekAgain(now + t.rtt)
 		e.active = now
-	} else if now-n.heard > 3*n.interval || int16(h.seq-n.seq) > 8 {
+	} else if n.silent(now) || int16(h.seq-n.seq) > 8 {
 		n.since = now // back from out of range
 		e.in.seekAgain(now + t.rtt)
 	}

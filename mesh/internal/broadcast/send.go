@@ -16,6 +16,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if e.cfg.Packet != nil {
 		return e.pollPacket(now)
 	}
+	e.doubtSilentLinks(now)
 	next, e.redundant = e.Tidy(now), Copies{}
 	if open := e.Open(now); open > now {
 		e.paired = false

@@ -102,6 +102,21 @@ func (e *Engine) WeakLinks() map[Name]int {
 	return costs
 }
 
+// bypassed reports whether a neighbour's talk for this node takes a relay, because their link is
+// weak. What is still overheard on that link needs no repair, and its losses say nothing about the
+// cost of speech. A link that is only fair must be known as weak to the sender too.
+func (e *Engine) bypassed(n *neighbour) bool {
+	m := e.speechMetric()
+	weak := n.delivery.grade > fair || n.gradeOf(m.self) > good
+	if !n.grades || !weak || 2*e.planSpeech().share > speechLimit {
+		return false
+	}
+	return slices.ContainsFunc(e.near.all, func(relay *neighbour) bool {
+		offers := relay.grades && len(relay.stream.state) > 0
+		return offers && m.between(n, relay)+m.inbound(relay) < m.inbound(n)
+	})
+}
+
 // Relayed lists the neighbours whose talk this node is elected to pass on to nodes that they
 // reach badly or not at all. The second result says that some node is reached only through an earlier release.
 func (e *Engine) Relayed(now Time) (from []Name, throughOlder bool) {

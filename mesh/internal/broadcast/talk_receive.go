@@ -111,7 +111,7 @@ func (e *Engine) onHead(now Time, n *neighbour, r *record, known uint16) {
 	}
 	s.end, s.stated = r.seq, r.version
 	oldest := s.end - uint16(min(r.size, streamWindow))
-	if len(e.talk.state) == 0 {
+	if len(e.talk.state) == 0 || e.bypassed(n) {
 		oldest = s.end
 	}
 	e.deliverPieces(now, n, oldest)
