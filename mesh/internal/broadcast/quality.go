@@ -30,7 +30,11 @@ const unreachable = 1000
 func (g grade) transmissions() int { return 1 << g }
 
 const (
-	ratioFrames = 16 // the time constant of a delivery ratio
+	// A delivery ratio averages the frames of ratioSpan, so that a burst of collisions during speech
+	// does not change a grade, but no fewer and no more than these.
+	ratioSpan      = 15 * time.Second
+	minRatioFrames = 16
+	maxRatioFrames = 128
 	// startFrames is how many frames a neighbour may have sent unheard and still be taken for one
 	// that has just started. As many frames are credited to it.
 	startFrames = 4
@@ -40,7 +44,7 @@ const (
 // sequence numbers. The zero value is a good link without samples.
 type deliveryRatio struct {
 	lost    int    // moving average, in parts of lossUnit
-	samples int    // at most ratioFrames
+	samples int    // so far, up to maxRatioFrames
 	seq     uint16 // of the newest frame
 	grade   grade
 }
@@ -55,18 +59,20 @@ func newDeliveryRatio(seq uint16, missed int) deliveryRatio {
 	return deliveryRatio{seq: seq, lost: lossUnit, samples: 1, grade: bad}
 }
 
-// received counts a frame, and those before it that did not arrive. One that was overtaken stays
-// counted as lost.
-func (d *deliveryRatio) received(seq uint16) {
+// received counts a frame, and those that did not arrive in the silence before it. One that was
+// overtaken stays counted as lost.
+func (d *deliveryRatio) received(seq uint16, silence time.Duration) {
 	lost := int(int16(seq-d.seq)) - 1
 	if lost < 0 {
 		return
 	}
 	d.seq = seq
-	for range min(lost, 4*ratioFrames) {
-		d.sample(lossUnit)
+	spacing := max(silence/time.Duration(lost+1), ratioSpan/maxRatioFrames)
+	frames := max(int(ratioSpan/spacing), minRatioFrames)
+	for range min(lost, 4*frames) {
+		d.sample(lossUnit, frames)
 	}
-	d.sample(0)
+	d.sample(0, frames)
 	percent := 100 - d.lost*100/lossUnit
 	for d.grade < bad && percent < gradeLimits[d.grade].fall {
 		d.grade++
@@ -76,16 +82,16 @@ func (d *deliveryRatio) received(seq uint16) {
 	}
 }
 
-func (d *deliveryRatio) sample(lost int) {
-	d.samples = min(d.samples+1, ratioFrames)
-	d.lost += (lost - d.lost) / d.samples
+func (d *deliveryRatio) sample(lost, frames int) {
+	d.samples = min(d.samples+1, maxRatioFrames)
+	d.lost += (lost - d.lost) / min(d.samples, frames)
 }
 
 // gradeFrame counts a frame of a known neighbour. The others are told
 // soon of a link that has become worse, and with the next beacons of one that has become better.
 func (e *Engine) gradeFrame(now Time, n *neighbour, seq uint16) {
 	before := n.delivery.grade
-	n.delivery.received(seq)
+	n.delivery.received(seq, now-n.heard)
 	switch {
 	case n.delivery.grade > before:
 		e.listNeighbours(now + e.within(2*e.Window()))

@@ -75,7 +75,7 @@ type TalkStatus struct {
 // TalkStatus returns the status, and when it changes by itself.
 func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	plan, t := e.planSpeech(), &e.talk
-	streams := max(speechLimit*100/plan.share, 1)
+	streams := min(max(speechLimit*100/plan.share, 1), maxStreams)
 	if 5*max(streams, t.status.Streams) > 6*min(streams, t.status.Streams) {
 		t.status = TalkStatus{Streams: streams, Rate: e.meter.rate, Repair: (plan.period + 2*plan.air).Round(50 * time.Millisecond)}
 	}

@@ -14,6 +14,10 @@ const (
 	copyLimit   = 60 // per cent up to which one speaker repeats speech unasked
 	bulkFloor   = 4  // per cent that the classes below positions keep beside speech and calls
 
+	// maxStreams limits TalkStatus.Streams. Above it one point of a speaker's share would be a large
+	// step, and each step changes the routes of all nodes.
+	maxStreams = 2000
+
 	receiptBytes = 400
 
 	maxFilePause = 20 * time.Second // of unbroken talk, after which files get bulkFloor again

@@ -28,6 +28,10 @@ const (
 	keptFor     = 6 * time.Second   // a piece can be repaired
 	gatherFor   = 20 * time.Millisecond
 
+	// stateSpacing is the least time between a node's states, after a burst. Each state changes
+	// those of the neighbours, and on a fast channel they would collide with each other and with speech.
+	stateSpacing = time.Second
+
 	directTries = 4
 	headBytes   = 8 // a HEAD record
 )
@@ -131,6 +135,7 @@ func (e *Engine) queueState(now Time) Time {
 		return never
 	}
 	cost := e.meter.air(len(t.state)+2*headerSize) * 10 * time.Duration(len(e.near.all)+1)
+	cost = max(cost, stateSpacing)
 	if at := max(t.stateDue, t.states.Ready(3*cost)); at > now {
 		return at
 	}
