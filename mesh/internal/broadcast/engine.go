@@ -235,8 +235,10 @@ func (e *Engine) spare(now Time) bool { return now >= e.pressed() && e.meter.loa
 
 // settled reports whether there was time to learn who else hears a neighbour.
 func (e *Engine) settled(now Time, n *neighbour) bool {
-	return n.confirmed && now-n.since > 3*time.Second+8*e.timing().window
+	return n.confirmed && now-n.since > e.settlingTime()
 }
+
+func (e *Engine) settlingTime() time.Duration { return 3*time.Second + 8*e.timing().window }
 
 // relay passes on what a neighbour sent. The elected relay pushes it; others name it, so
 // that whoever has missed it asks.

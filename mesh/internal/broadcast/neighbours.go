@@ -17,7 +17,8 @@ const (
 // A neighbour is a node that was heard lately.
 type neighbour struct {
 	name         Name
-	since, heard Time
+	met          Time          // when the contact began
+	since, heard Time          // since: when it last came back from out of range, or met
 	interval     time.Duration // its longest silence
 	// confirmed: it has stated our name. So it hears us, and its frames are no recording
 	// from before our start.
@@ -124,7 +125,7 @@ func (t *neighbours) add(now Time, name Name) *neighbour {
 		t.remove(t.all[i])
 	}
 	i, _ := t.search(name)
-	t.all = slices.Insert(t.all, i, &neighbour{name: name, since: now, asked: -never, stream: newStream(), hears: map[Name]listing{}})
+	t.all = slices.Insert(t.all, i, &neighbour{name: name, met: now, since: now, asked: -never, stream: newStream(), hears: map[Name]listing{}})
 	return t.all[i]
 }
 

@@ -226,3 +226,13 @@ func TestASilentNeighbourGetsARelayBeforeItsContactEnds(t *testing.T) {
 		t.Error("no relay is elected after 12 s of silence")
 	}
 }
+
+func TestARelayStaysElectedThroughAShortFade(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 1_000_000, chain: true}, 1)
+	w.talkers(3)
+	fadeEnd := w.now + 8*sec
+	w.deaf = func(from, to int) bool { return from == 0 && w.now < fadeEnd }
+	if got := w.percentOfTime(func() bool { return w.all[1].relaysTalkOf(w.all[0]) }); got < 100 {
+		t.Errorf("the only relay is elected %.1f %% of the time, want always", got)
+	}
+}

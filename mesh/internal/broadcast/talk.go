@@ -120,7 +120,10 @@ func (e *Engine) bypassed(n *neighbour) bool {
 // Relayed lists the neighbours whose talk this node is elected to pass on to nodes that they
 // reach badly or not at all. The second result says that some node is reached only through an earlier release.
 func (e *Engine) Relayed(now Time) (from []Name, throughOlder bool) {
-	talkers := neighbours{metric: e.speechMetric(), all: slices.DeleteFunc(slices.Clone(e.near.all), func(n *neighbour) bool { return !n.talks || !e.settled(now, n) })}
+	// A neighbour that is back after a few lost frames stays a talker, or its routes would end.
+	metBy := now - e.settlingTime()
+	excluded := func(n *neighbour) bool { return !n.talks || !n.confirmed || n.met >= metBy }
+	talkers := neighbours{metric: e.speechMetric(), all: slices.DeleteFunc(slices.Clone(e.near.all), excluded)}
 	for _, n := range talkers.all {
 		elected := func(to Name) bool { return talkers.relays(0, n, talkers.get(to)) }
 		if len(n.stream.state) > 0 && slices.ContainsFunc(talkers.beyond(n), elected) {
