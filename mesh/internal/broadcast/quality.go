@@ -26,6 +26,10 @@ var gradeLimits = [bad]struct{ fall, rise int }{good: {60, 85}, fair: {30, 45}, 
 // unreachable is the cost between nodes that do not hear each other. It exceeds that of any two links.
 const unreachable = 1000
 
+// loadedFrom is the load, in per cent, from which items are relayed only to nodes out of range. Above
+// it, and during a backlog, copies beside weak links would delay what is urgent.
+const loadedFrom = 30
+
 // transmissions is about how often a frame must be sent until it arrives.
 func (g grade) transmissions() int { return 1 << g }
 
@@ -87,15 +91,15 @@ func (d *deliveryRatio) sample(lost, frames int) {
 	d.lost += (lost - d.lost) / min(d.samples, frames)
 }
 
-// gradeFrame counts a frame of a known neighbour. The others are told
-// soon of a link that has become worse, and with the next beacons of one that has become better.
+// gradeFrame counts a frame of a known neighbour. The others are told of
+// a new grade with the next beacons, or at once if it is worse and speech may depend on it.
 func (e *Engine) gradeFrame(now Time, n *neighbour, seq uint16) {
 	before := n.delivery.grade
 	n.delivery.received(seq, now-n.heard)
 	switch {
-	case n.delivery.grade > before:
+	case n.delivery.grade > before && len(e.talk.state) > 0:
 		e.listNeighbours(now + e.within(2*e.Window()))
-	case n.delivery.grade < before:
+	case n.delivery.grade != before:
 		e.listNeighbours(never)
 	}
 }
@@ -132,16 +136,20 @@ func (n *neighbour) gradeOf(name Name) grade {
 // A metric gives the costs of the links around this node, for one kind of traffic.
 type metric struct {
 	self Name
-	// bothWays says that a link counts with its worse direction, and that twice. Speech needs that:
+	// bothWays says that a link counts with its worse direction. Speech needs that:
 	// a request and its repair must both cross the link within moments.
 	bothWays bool
+	// squared makes a fair link cost more than two good ones. It spends airtime to save repairs.
+	squared bool
+	// flat counts all links as good. See loadedFrom.
+	flat bool
 }
 
 // cost is that of a link with a grade in each direction. An unknown direction is taken to be like
 // the other, and good if both are unknown.
 func (m metric) cost(forward, reverse grade) int {
 	switch {
-	case forward == unknown && reverse == unknown:
+	case m.flat, forward == unknown && reverse == unknown:
 		forward, reverse = good, good
 	case forward == unknown:
 		forward = reverse
@@ -149,8 +157,10 @@ func (m metric) cost(forward, reverse grade) int {
 		reverse = forward
 	}
 	if m.bothWays {
-		worse := max(forward, reverse).transmissions()
-		return worse * worse
+		forward = max(forward, reverse)
+	}
+	if m.squared {
+		return forward.transmissions() * forward.transmissions()
 	}
 	return forward.transmissions()
 }

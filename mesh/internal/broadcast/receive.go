@@ -24,6 +24,7 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 		return nil
 	}
 	e.measure(now, at, n, h, len(frame))
+	e.near.flat = e.backlogged(now) || e.meter.loadPercent(now) >= loadedFrom
 	var payload usage
 	var digest []uint32
 	var grades []byte

@@ -88,14 +88,18 @@ func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	return s, until
 }
 
-func (e *Engine) speechMetric() metric { return metric{self: e.cfg.Self, bothWays: true} }
+// speechMetric avoids fair links only on a channel with room to spare. On a fuller one their losses
+// are often collisions, to which a relay would add.
+func (e *Engine) speechMetric() metric {
+	return metric{self: e.cfg.Self, bothWays: true, squared: e.planSpeech().share <= roomyShare}
+}
 
 // WeakLinks returns the neighbours whose link is not good in both directions. The value is how
 // many good links it counts as in a route.
 func (e *Engine) WeakLinks() map[Name]int {
-	costs := map[Name]int{}
+	costs, m := map[Name]int{}, e.speechMetric()
 	for _, n := range e.near.all {
-		if cost := e.speechMetric().outbound(n); cost > 1 {
+		if cost := m.outbound(n); cost > 1 {
 			costs[n.name] = cost
 		}
 	}
@@ -106,11 +110,11 @@ func (e *Engine) WeakLinks() map[Name]int {
 // weak. What is still overheard on that link needs no repair, and its losses say nothing about the
 // cost of speech. A link that is only fair must be known as weak to the sender too.
 func (e *Engine) bypassed(n *neighbour) bool {
-	m := e.speechMetric()
-	weak := n.delivery.grade > fair || n.gradeOf(m.self) > good
+	weak := n.delivery.grade > fair || n.gradeOf(e.cfg.Self) > good
 	if !n.grades || !weak || 2*e.planSpeech().share > speechLimit {
 		return false
 	}
+	m := e.speechMetric()
 	return slices.ContainsFunc(e.near.all, func(relay *neighbour) bool {
 		offers := relay.grades && len(relay.stream.state) > 0
 		return offers && m.between(n, relay)+m.inbound(relay) < m.inbound(n)

@@ -12,6 +12,7 @@ const (
 
 	speechLimit = 80 // per cent of the channel that speech and calls may take together
 	copyLimit   = 60 // per cent up to which one speaker repeats speech unasked
+	roomyShare  = 10 // per cent for one speaker, up to which speech takes relays to avoid fair links
 	bulkFloor   = 4  // per cent that the classes below positions keep beside speech and calls
 
 	// maxStreams limits TalkStatus.Streams. Above it one point of a speaker's share would be a large
