@@ -97,9 +97,10 @@ func (e *Engine) gradeFrame(now Time, n *neighbour, seq uint16) {
 	before := n.delivery.grade
 	n.delivery.received(seq, now-n.heard)
 	switch {
+	case n.delivery.grade == before || !e.near.hasDetour(n):
 	case n.delivery.grade > before && len(e.talk.state) > 0:
 		e.listNeighbours(now + e.within(2*e.Window()))
-	case n.delivery.grade != before:
+	default:
 		e.listNeighbours(never)
 	}
 }
@@ -109,11 +110,20 @@ func (e *Engine) gradeFrame(now Time, n *neighbour, seq uint16) {
 // grade if none were lost.
 func (e *Engine) doubtSilentLinks(now Time) {
 	for _, n := range e.near.all {
-		if n.delivery.grade == good && n.silent(now) {
-			n.delivery.grade = fair
+		if n.delivery.grade != good || !n.silent(now) {
+			continue
+		}
+		n.delivery.grade = fair
+		if e.near.hasDetour(n) {
 			e.listNeighbours(never)
 		}
 	}
+}
+
+// hasDetour reports whether another neighbour could relay between this node and n. Otherwise the
+// grade of n can wait for the next periodic list.
+func (t *neighbours) hasDetour(n *neighbour) bool {
+	return slices.ContainsFunc(t.all, func(o *neighbour) bool { return o != n && o.reaches(n) })
 }
 
 // missedBefore estimates how many frames a new neighbour has sent unheard while this node ran.
