@@ -77,7 +77,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if !n.confirmed {
 		return
 	}
-	if !e.bypassed(n) {
+	if !e.avoidable(n) {
 		m.received(lost, max(wait, 0))
 	}
 	e.dropStrayRate(now)

@@ -1,6 +1,9 @@
 package broadcast
 
 import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -194,23 +197,99 @@ func FuzzGrades(f *testing.F) {
 	})
 }
 
+// A repeater is a Listener that relays the speech of one station, as the layer above would.
+type repeater struct {
+	Listener
+	by, of *station
+}
+
+func (r repeater) Message(from Name, data []byte) {
+	if from == r.of.cfg.Self {
+		r.by.w.after(0, func() { r.by.say(Message{Data: append([]byte("head"), data...), Speech: true}) })
+	}
+}
+
+func (s *station) repeat(of *station) { s.cfg.Listener = repeater{s.cfg.Listener, s, of} }
+
+// weakPair has stations that hear each other well, except that 0 and 1 get only a share of each other's frames.
+func weakPair(t *testing.T, nodes int, delivery float64) (*world, []*ear) {
+	w := newWorld(t, radio{nodes: nodes, bps: 1_000_000}, 1)
+	ears := w.talkers(nodes)
+	w.fade(func(from, to int) float64 {
+		if from+to == 1 {
+			return delivery
+		}
+		return 1
+	})
+	w.run(2 * time.Minute)
+	return w, ears
+}
+
 func TestSpeechIsNotRepairedOverALinkThatARelayBypasses(t *testing.T) {
 	requests := func(nodes int) int {
-		w := newWorld(t, radio{nodes: nodes, bps: 1_000_000}, 1)
-		w.talkers(nodes)
-		w.fade(func(from, to int) float64 {
-			if from+to == 1 {
-				return .3
-			}
-			return 1
-		})
-		w.run(2 * time.Minute)
+		w, _ := weakPair(t, nodes, .3)
+		for _, relay := range w.all[2:] {
+			relay.repeat(w.all[0])
+		}
 		before := w.bytes[kindMissing]
 		w.all[0].speak(time.Minute)
 		return w.bytes[kindMissing] - before
 	}
 	if alone, relayed := requests(2), requests(3); relayed*10 >= alone {
 		t.Errorf("requests take %d bytes beside a relay, want less than a tenth of the %d without one", relayed, alone)
+	}
+}
+
+// Station 2 could relay, but does not. That happens if it weighs the links otherwise than the listener.
+func TestSpeechIsRepairedUnlessARelayDeliversIt(t *testing.T) {
+	arrivals := func(w *world, listener *ear) (packets int) {
+		listener.messages = nil
+		w.all[0].speak(time.Minute)
+		w.run(5 * sec)
+		for _, m := range listener.messages {
+			if Name(binary.BigEndian.Uint32(m[len(m)-4:])) == w.all[0].cfg.Self {
+				packets++
+			}
+		}
+		return packets
+	}
+	w, ears := weakPair(t, 2, .4)
+	alone := arrivals(w, ears[1])
+	for name, prepare := range map[string]func(w *world){
+		"the relay is idle": func(*world) {},
+		"the relay has stopped": func(w *world) {
+			idle := w.all[2].cfg.Listener
+			w.all[2].repeat(w.all[0])
+			w.all[0].speak(10 * sec)
+			w.all[2].cfg.Listener = idle
+		},
+		"the relay has turned to another speaker": func(w *world) {
+			idle := w.all[2].cfg.Listener
+			w.all[2].repeat(w.all[0])
+			w.all[0].speak(10 * sec)
+			w.all[2].cfg.Listener = idle
+			for at := range 200 {
+				w.after(time.Duration(at)*speechInterval, func() {
+					w.all[2].say(Message{Data: fmt.Appendf(nil, "%*d", speechBytes/2, at), Speech: true})
+				})
+			}
+		},
+	} {
+		w, ears := weakPair(t, 3, .4)
+		prepare(w)
+		if got := arrivals(w, ears[1]); got < alone*8/10 {
+			t.Errorf("%s: %d packets arrive, want about the %d that do without a third station", name, got, alone)
+		}
+	}
+}
+
+func TestALongStateCrossesAWeakLinkBesideARelay(t *testing.T) {
+	w, ears := weakPair(t, 3, .4)
+	state := bytes.Repeat([]byte{7}, MaxTalk)
+	w.all[0].announce(state)
+	w.run(30 * sec)
+	if got := len(ears[1].states[w.all[0].cfg.Self]); got != len(state) {
+		t.Errorf("the neighbour has a state of %d bytes, want %d", got, len(state))
 	}
 }
 

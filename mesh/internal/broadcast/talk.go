@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Talk is the live traffic of push-to-talk groups on an IP channel. The engine does not read it.
+// Talk is the live traffic of push-to-talk groups on an IP channel. The engine does not parse it.
 // It carries three things for the layer above: each node's state, which all neighbours keep
 // current; a stream of messages for all, repaired on request; and acknowledged messages for one
 // neighbour. Nothing is stored, and what is some seconds late is dropped.
@@ -25,9 +25,11 @@ type Listener interface {
 
 // A Message is talk that waits to be sent.
 type Message struct {
-	To     Name // 0 for all
-	Data   []byte
-	Speech bool // it is one of a series that follow each other at intervals of about speechInterval
+	To   Name // 0 for all
+	Data []byte
+	// Speech marks one of a series that follow each other at intervals of about speechInterval.
+	// Its last fingerprintSize bytes differ from those of other speech, and a relay keeps them.
+	Speech bool
 }
 
 // Say queues a message, or drops it if the queue is full. The engine keeps its data.
@@ -104,21 +106,6 @@ func (e *Engine) WeakLinks() map[Name]int {
 		}
 	}
 	return costs
-}
-
-// bypassed reports whether a neighbour's talk for this node takes a relay, because their link is
-// weak. What is still overheard on that link needs no repair, and its losses say nothing about the
-// cost of speech. A link that is only fair must be known as weak to the sender too.
-func (e *Engine) bypassed(n *neighbour) bool {
-	weak := n.delivery.grade > fair || n.gradeOf(e.cfg.Self) > good
-	if !n.grades || !weak || 2*e.planSpeech().share > speechLimit {
-		return false
-	}
-	m := e.speechMetric()
-	return slices.ContainsFunc(e.near.all, func(relay *neighbour) bool {
-		offers := relay.grades && len(relay.stream.state) > 0
-		return offers && m.between(n, relay)+m.inbound(relay) < m.inbound(n)
-	})
 }
 
 // Relayed lists the neighbours whose talk this node is elected to pass on to nodes that they

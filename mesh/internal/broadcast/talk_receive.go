@@ -29,7 +29,8 @@ type stream struct {
 	stateAskAt Time
 	stateAsks  int
 
-	spoke Time // when speech last came
+	spoke  Time // when speech last came
+	copies copyWatch
 }
 
 func newStream() stream { return stream{askAt: never, stateAskAt: never, spoke: -never} }
@@ -97,6 +98,9 @@ func (e *Engine) onPiece(now Time, n *neighbour, r *record) {
 	if r.marks&markSpeech != 0 {
 		s.spoke = now
 	}
+	if r.marks&(markSpeech|markLast) == markSpeech|markLast {
+		e.watchCopies(now, n, r.data)
+	}
 }
 
 // onHead learns where a neighbour's stream ends, delivers what is complete, and plans requests
@@ -111,7 +115,7 @@ func (e *Engine) onHead(now Time, n *neighbour, r *record, known uint16) {
 	}
 	s.end, s.stated = r.seq, r.version
 	oldest := s.end - uint16(min(r.size, streamWindow))
-	if len(e.talk.state) == 0 || e.bypassed(n) {
+	if len(e.talk.state) == 0 || e.bypassed(now, n) {
 		oldest = s.end
 	}
 	e.deliverPieces(now, n, oldest)

@@ -51,7 +51,9 @@ func (s *station) say(m Message) {
 // speak sends packets that begin with their time, and returns their number.
 func (s *station) speak(d time.Duration) (packets int) {
 	for ; time.Duration(packets)*speechInterval < d; packets++ {
-		s.say(Message{Data: append(binary.BigEndian.AppendUint64(nil, uint64(s.w.now)), make([]byte, speechBytes-14)...), Speech: true})
+		data := append(binary.BigEndian.AppendUint64(nil, uint64(s.w.now)), make([]byte, speechBytes-26)...)
+		data = binary.BigEndian.AppendUint32(append(data, data[:8]...), uint32(s.cfg.Self)) // as unique as ciphertext
+		s.say(Message{Data: data, Speech: true})
 		s.w.run(speechInterval)
 	}
 	return packets
