@@ -77,8 +77,9 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if !n.confirmed {
 		return
 	}
+	m.received(lost, max(wait, 0))
 	if !e.avoidable(n) {
-		m.received(lost, max(wait, 0))
+		m.speechLoss = averageLoss(m.speechLoss, lost)
 	}
 	e.dropStrayRate(now)
 	e.talk.waited(now, wait/2) // on a channel that is so full, an echo may never come

@@ -36,6 +36,8 @@ type meter struct {
 	loss  int                        // moving average, in parts of lossUnit
 	early struct{ frames, lost int } // counted until that average has left its initial guess
 
+	speechLoss int // as loss, but without the links that speech can avoid
+
 	airtime  [Uses]time.Duration
 	recent   time.Duration       // airtime, decaying over the window
 	recentBy [Uses]time.Duration // the same, divided as airtime is
@@ -62,7 +64,7 @@ const (
 )
 
 func newMeter(rate int64, overhead, largest int) meter {
-	m := meter{overhead: overhead, largest: largest, window: loadWindow, loss: lossUnit / 10}
+	m := meter{overhead: overhead, largest: largest, window: loadWindow, loss: lossUnit / 10, speechLoss: lossUnit / 10}
 	m.adopt(rate)
 	return m
 }
@@ -153,10 +155,7 @@ func (m *meter) differs(rate, percent int64) bool {
 
 // received counts one frame that arrived after some that did not.
 func (m *meter) received(lost int, wait time.Duration) {
-	for range lost {
-		m.loss += (lossUnit - m.loss) / lossFrames
-	}
-	m.loss -= m.loss / lossFrames
+	m.loss = averageLoss(m.loss, lost)
 	if m.early.frames < 2*lossFrames {
 		m.early.frames += 1 + lost
 		m.early.lost += lost
@@ -164,7 +163,17 @@ func (m *meter) received(lost int, wait time.Duration) {
 	m.queue += (min(wait, 2*m.queue+time.Second, 20*time.Second) - m.queue) / 8
 }
 
+// averageLoss returns a moving average of loss after some lost frames and one that has arrived.
+func averageLoss(average, lost int) int {
+	for range lost {
+		average += (lossUnit - average) / lossFrames
+	}
+	return average - average/lossFrames
+}
+
 func (m *meter) lossPercent() int { return m.loss * 100 / lossUnit }
+
+func (m *meter) speechLossPercent() int { return m.speechLoss * 100 / lossUnit }
 
 // earlyLossPercent is the plain share of lost frames while the average still lags, and 0 afterwards.
 // A small net hears ten frames a minute, so that lasts long.

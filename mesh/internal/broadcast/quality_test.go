@@ -315,3 +315,11 @@ func TestARelayStaysElectedThroughAShortFade(t *testing.T) {
 		t.Errorf("the only relay is elected %.1f %% of the time, want always", got)
 	}
 }
+
+func TestLossesThatSpeechAvoidsStillCountForMessages(t *testing.T) {
+	w, _ := weakPair(t, 3, .4)
+	w.run(time.Hour)
+	if got := w.all[1].meter.lossPercent(); got < parityFromLoss {
+		t.Errorf("the loss is %d %%, want at least the %d %% from which a FLASH gets parity", got, parityFromLoss)
+	}
+}

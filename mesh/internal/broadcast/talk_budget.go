@@ -64,7 +64,7 @@ func (e *Engine) planSpeech() speechPlan {
 func (e *Engine) transmissionsAfter(sent int) (expected time.Duration) {
 	lacks := int64(lossUnit) // the chance that one neighbour still lacks it
 	for times := 1; times <= 8 && lacks > 0; times++ {
-		lacks = lacks * int64(e.meter.loss) / lossUnit
+		lacks = lacks * int64(e.meter.speechLoss) / lossUnit
 		all := int64(lossUnit)
 		for range max(len(e.near.all), 1) {
 			all = all * (lossUnit - lacks) / lossUnit

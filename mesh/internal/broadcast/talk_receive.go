@@ -219,7 +219,7 @@ func (e *Engine) onDirect(now Time, n *neighbour, r *record) {
 
 // requestWindow spreads the requests for a piece over the neighbours that are likely to lack it.
 func (e *Engine) requestWindow() time.Duration {
-	return e.timingWithin(0).slot * time.Duration(100+min(2*len(e.near.all)*e.meter.lossPercent(), 500)) / 100
+	return e.timingWithin(0).slot * time.Duration(100+min(2*len(e.near.all)*e.meter.speechLossPercent(), 500)) / 100
 }
 
 // requestTimeout is how long a repair may take.
