@@ -323,3 +323,13 @@ func TestLossesThatSpeechAvoidsStillCountForMessages(t *testing.T) {
 		t.Errorf("the loss is %d %%, want at least the %d %% from which a FLASH gets parity", got, parityFromLoss)
 	}
 }
+
+func TestTheStatedRateFollowsAFastChannel(t *testing.T) {
+	s := newWorld(t, radio{nodes: 1, bps: 1_000_000}, 1).all[0]
+	for _, rate := range []int64{125_000, 500_000, 200_000} {
+		s.meter.adopt(rate)
+		if got, _ := s.TalkStatus(0); got.Streams != maxStreams || got.Rate != rate {
+			t.Errorf("the status has %d streams at %d B/s, want %d at %d", got.Streams, got.Rate, maxStreams, rate)
+		}
+	}
+}

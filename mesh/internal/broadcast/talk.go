@@ -62,11 +62,11 @@ func (e *Engine) pieceSize() int { return min(e.cfg.FrameSize, smallestFullFrame
 
 // TalkStatus is what the channel offers to speech.
 type TalkStatus struct {
-	// Streams is how many streams of speech for all neighbours fit, in per cent. It changes only
-	// in large steps.
+	// Streams is how many streams of speech for all neighbours fit, in per cent. The status
+	// changes only when Streams or Rate has taken a large step.
 	Streams int
 	// Rate is the channel's, in bytes per second, and Repair how long the repair of a lost packet
-	// takes. They change together with Streams.
+	// takes.
 	Rate   int64
 	Repair time.Duration
 	// Blocked says that no further speech can be sent now: some has lately waited too long, calls
@@ -78,7 +78,7 @@ type TalkStatus struct {
 func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	plan, t := e.planSpeech(), &e.talk
 	streams := min(max(speechLimit*100/plan.share, 1), maxStreams)
-	if 5*max(streams, t.status.Streams) > 6*min(streams, t.status.Streams) {
+	if largeStep(int64(streams), int64(t.status.Streams)) || largeStep(e.meter.rate, t.status.Rate) {
 		t.status = TalkStatus{Streams: streams, Rate: e.meter.rate, Repair: (plan.period + 2*plan.air).Round(50 * time.Millisecond)}
 	}
 	s, until = t.status, never
@@ -89,6 +89,9 @@ func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	}
 	return s, until
 }
+
+// largeStep reports whether one value exceeds the other by over a fifth.
+func largeStep(a, b int64) bool { return 5*max(a, b) > 6*min(a, b) }
 
 // speechMetric avoids fair links only on a channel with room to spare. On a fuller one their losses
 // are often collisions, to which a relay would add.
