@@ -333,3 +333,16 @@ func TestTheStatedRateFollowsAFastChannel(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIntervalOfZeroCountsAsTheShortest(t *testing.T) {
+	s := newWorld(t, radio{nodes: 1, bps: 64_000}, 1).all[0]
+	frame := frameOf(1)
+	header{seq: 1}.put(frame)
+	if err := s.Receive(0, 0, 2, frame); err != nil {
+		t.Fatal(err)
+	}
+	s.Poll(sec)
+	if got := s.near.get(2).delivery.grade; got != good {
+		t.Errorf("a second after its frame the neighbour has the grade %d, want %d", got, good)
+	}
+}

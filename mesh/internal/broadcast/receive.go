@@ -64,7 +64,7 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 // greet updates the neighbour table from a header.
 func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n, t := e.near.get(from), e.timing()
-	interval := 2 * time.Second * time.Duration(h.interval)
+	interval := 2 * time.Second * time.Duration(max(h.interval, 1))
 	if n != nil {
 		e.gradeFrame(now, n, h.seq)
 	}
