@@ -203,11 +203,11 @@ func (t *neighbours) electsItself(relay *neighbour, mix Name, from, to *neighbou
 
 // fill adds the list after a change, and after each period.
 func (t *neighbours) fill(now Time, b *builder, period time.Duration) {
-	space := b.room() - 1
+	space, nameBits := b.room()-1, 32
 	if slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.delivery.grade != good }) {
-		space -= recordOverhead + gradesSize(len(t.all))
+		space, nameBits = space-recordOverhead, nameBits+gradeBits
 	}
-	room := max(space/4, 0)
+	room := max(8*space/nameBits, 0)
 	if t.repeat == 0 && now-t.told < period || room < min(len(t.all), 16) {
 		return
 	}

@@ -346,3 +346,18 @@ func TestAnIntervalOfZeroCountsAsTheShortest(t *testing.T) {
 		t.Errorf("a second after its frame the neighbour has the grade %d, want %d", got, good)
 	}
 }
+
+func TestAFullTableIsListedInTheSmallestFrame(t *testing.T) {
+	near := &neighbours{}
+	for name := range Name(maxNeighbours) {
+		near.add(0, name+1).delivery.grade = poor
+	}
+	for size := MinFrame; size < smallestFullFrame; size++ {
+		b := newBuilder(size)
+		near.fill(0, b, 0)
+		_, records, err := parse(b.buf)
+		if err != nil || len(records) != 2 {
+			t.Fatalf("a frame of %d bytes has %d records and the error %v, want GRADES and NEIGHBOURS", size, len(records), err)
+		}
+	}
+}
