@@ -102,6 +102,9 @@ type neighbours struct {
 	repeat int          // how many more frames should carry it
 	told   Time
 	turn   int // where a partial list goes on
+
+	loaded  bool // this node sees a backlog, or a load of loadedFrom
+	newFrom Time // contacts that began after it are new
 }
 
 func (t *neighbours) search(name Name) (int, bool) {
@@ -159,13 +162,22 @@ func (t *neighbours) rate() int64 {
 func (t *neighbours) within(sender *neighbour) func(Name) bool {
 	return func(name Name) bool {
 		n := t.get(name)
-		return n == nil || t.between(sender, n) <= t.outbound(n)
+		return n == nil || t.triesDirect(sender, n) || t.between(sender, n) <= t.outbound(n)
 	}
 }
 
 // beyond lists the neighbours that a sender reaches better through this node than directly.
 func (t *neighbours) beyond(sender *neighbour) []Name {
-	return t.names(func(n *neighbour) bool { return n.confirmed && t.through(sender, n) < t.between(sender, n) })
+	return t.names(func(n *neighbour) bool {
+		return n.confirmed && !t.triesDirect(sender, n) && t.through(sender, n) < t.between(sender, n)
+	})
+}
+
+// triesDirect reports whether the link between two neighbours is left to repair whatever its grade,
+// because the channel is loaded and one of them is new here. That is this node's own verdict, so it
+// must not enter the order of relays, on which all nodes have to agree.
+func (t *neighbours) triesDirect(from, to *neighbour) bool {
+	return t.loaded && max(from.met, to.met) > t.newFrom && from.reaches(to)
 }
 
 // hidden reports whether a neighbour hears a node that this one does not.

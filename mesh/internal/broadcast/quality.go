@@ -26,9 +26,12 @@ var gradeLimits = [bad]struct{ fall, rise int }{good: {60, 85}, fair: {30, 45}, 
 // unreachable is the cost between nodes that do not hear each other. It exceeds that of any two links.
 const unreachable = 1000
 
-// loadedFrom is the load, in per cent, from which items are relayed only to nodes out of range. Above
-// it, and during a backlog, copies beside weak links would delay what is urgent.
-const loadedFrom = 30
+// Where units meet, their new links begin as bad while their backlogs fill the channel. Copies beside
+// those links would delay what is urgent. See neighbours.triesDirect.
+const (
+	loadedFrom    = 30              // per cent of load
+	newContactFor = 2 * time.Minute // until the grades of a new neighbour are measured and told
+)
 
 // transmissions is about how often a frame must be sent until it arrives.
 func (g grade) transmissions() int { return 1 << g }
@@ -151,15 +154,13 @@ type metric struct {
 	bothWays bool
 	// squared makes a fair link cost more than two good ones. It spends airtime to save repairs.
 	squared bool
-	// flat counts all links as good. See loadedFrom.
-	flat bool
 }
 
 // cost is that of a link with a grade in each direction. An unknown direction is taken to be like
 // the other, and good if both are unknown.
 func (m metric) cost(forward, reverse grade) int {
 	switch {
-	case m.flat, forward == unknown && reverse == unknown:
+	case forward == unknown && reverse == unknown:
 		forward, reverse = good, good
 	case forward == unknown:
 		forward = reverse

@@ -116,6 +116,45 @@ func TestItemsAreRelayedOnlyInTheWeakDirection(t *testing.T) {
 	}
 }
 
+// pushesUnderLoad is pushes for a station that alone sees a full channel.
+func (s *station) pushesUnderLoad(from *station) bool {
+	if s.meter.loadPercent(s.w.now) < 2*loadedFrom {
+		s.meter.usedFor(s.w.now, OverheadUse, loadWindow/4)
+	}
+	return s.pushes(from)
+}
+
+func TestALuckyFrameDoesNotReplaceARelayUnderLoad(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
+	w.fade(byDistance(1, .15))
+	w.run(3 * time.Minute)
+	if got := w.percentOfTime(func() bool { return w.all[1].pushesUnderLoad(w.all[0]) }); got < 95 {
+		t.Errorf("items are relayed %.1f %% of the time, want 95 %%", got)
+	}
+}
+
+// The better relay has the higher name, so it would defer to the other if its load hid the grades.
+func TestRelaysThatDisagreeOnTheLoadDoNotDeferToEachOther(t *testing.T) {
+	w := newWorld(t, radio{nodes: 4, bps: 1_000_000}, 1)
+	weak, strong := w.all[1], w.all[2]
+	if strong.cfg.Self < weak.cfg.Self {
+		weak, strong = strong, weak
+	}
+	w.fade(func(from, to int) float64 {
+		switch {
+		case max(from-to, to-from) == 3:
+			return 0
+		case from == weak.index && to == 3:
+			return .3
+		}
+		return 1
+	})
+	w.run(3 * time.Minute)
+	if got := w.percentOfTime(func() bool { return strong.pushesUnderLoad(w.all[0]) || weak.pushes(w.all[0]) }); got < 99 {
+		t.Errorf("one of them relays %.1f %% of the time, want 99 %%", got)
+	}
+}
+
 func TestALinkThatRecoversNeedsNoRelay(t *testing.T) {
 	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
 	w.talkers(3)

@@ -24,7 +24,8 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 		return nil
 	}
 	e.measure(now, at, n, h, len(frame))
-	e.near.flat = e.backlogged(now) || e.meter.loadPercent(now) >= loadedFrom
+	e.near.loaded = e.backlogged(now) || e.meter.loadPercent(now) >= loadedFrom
+	e.near.newFrom = now - newContactFor
 	var payload usage
 	var digest []uint32
 	var grades []byte
