@@ -279,21 +279,35 @@ func TestSpeechIsNotRepairedOverALinkThatARelayBypasses(t *testing.T) {
 	}
 }
 
+// steadyWeakPair is a weakPair beside a third station. It gets two frames of each five, so that its contact never ends.
+func steadyWeakPair(t *testing.T) (*world, []*ear) {
+	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
+	ears := w.talkers(3)
+	var frames [2]int
+	w.deaf = func(from, to int) bool {
+		if from+to != 1 {
+			return false
+		}
+		frames[from]++
+		return frames[from]*2%5 >= 2
+	}
+	w.run(5 * time.Minute)
+	return w, ears
+}
+
 // Station 2 could relay, but does not. That happens if it weighs the links otherwise than the listener.
 func TestSpeechIsRepairedUnlessARelayDeliversIt(t *testing.T) {
-	arrivals := func(w *world, listener *ear) (packets int) {
+	arrivals := func(w *world, listener *ear) (packets, sent int) {
 		listener.messages = nil
-		w.all[0].speak(time.Minute)
+		sent = w.all[0].speak(time.Minute)
 		w.run(5 * sec)
 		for _, m := range listener.messages {
 			if Name(binary.BigEndian.Uint32(m[len(m)-4:])) == w.all[0].cfg.Self {
 				packets++
 			}
 		}
-		return packets
+		return packets, sent
 	}
-	w, ears := weakPair(t, 2, .4)
-	alone := arrivals(w, ears[1])
 	for name, prepare := range map[string]func(w *world){
 		"the relay is idle": func(*world) {},
 		"the relay has stopped": func(w *world) {
@@ -314,16 +328,16 @@ func TestSpeechIsRepairedUnlessARelayDeliversIt(t *testing.T) {
 			}
 		},
 	} {
-		w, ears := weakPair(t, 3, .4)
+		w, ears := steadyWeakPair(t)
 		prepare(w)
-		if got := arrivals(w, ears[1]); got < alone*8/10 {
-			t.Errorf("%s: %d packets arrive, want about the %d that do without a third station", name, got, alone)
+		if got, sent := arrivals(w, ears[1]); got < sent*95/100 {
+			t.Errorf("%s: %d of %d packets arrive, want 95 %%", name, got, sent)
 		}
 	}
 }
 
 func TestALongStateCrossesAWeakLinkBesideARelay(t *testing.T) {
-	w, ears := weakPair(t, 3, .4)
+	w, ears := steadyWeakPair(t)
 	state := bytes.Repeat([]byte{7}, MaxTalk)
 	w.all[0].announce(state)
 	w.run(30 * sec)
@@ -356,7 +370,7 @@ func TestARelayStaysElectedThroughAShortFade(t *testing.T) {
 }
 
 func TestLossesThatSpeechAvoidsStillCountForMessages(t *testing.T) {
-	w, _ := weakPair(t, 3, .4)
+	w, _ := steadyWeakPair(t)
 	w.run(time.Hour)
 	if got := w.all[1].meter.lossPercent(); got < parityFromLoss {
 		t.Errorf("the loss is %d %%, want at least the %d %% from which a FLASH gets parity", got, parityFromLoss)
