@@ -72,6 +72,7 @@ type flow struct {
 
 	seq         uint16          // last sequence number sent on an own flow
 	seen        datagram.Window // sequence numbers received, to drop duplicates
+	served      datagram.Window // those of them forwarded since a medium last added destinations
 	lastUsed    hop.Time
 	feeds       []*feed
 	branches    []*branch
@@ -246,9 +247,10 @@ func (br *branch) end() {
 	br.link.post(aim{label: br.label}.append(nil))
 }
 
-// forwardIfNew forwards a neighbour's frame unless it is a duplicate, and reports whether it was
-// new. This prevents loops, even while the routes of different nodes disagree.
-func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) bool {
+// forwardIfNew forwards a neighbour's frame unless it is a duplicate. This prevents loops, even
+// while the routes of different nodes disagree. It reports whether the frame is a duplicate that
+// came before the flow's newest destinations, which it does once for each frame.
+func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) (owed bool) {
 	f := d.flow
 	if now > f.lastUsed+time.Minute || f.class != Control && now > f.lastUsed+10*time.Second {
 		f.seen = datagram.Window{} // the sequence numbers may have wrapped around
@@ -256,11 +258,13 @@ func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) bool 
 	if f.seen.Highest == 0 {
 		f.seen.Highest = 1<<16 + uint64(seq)
 	}
-	isNew := f.seen.First(datagram.Nearest(f.seen.Highest, seq))
-	if isNew {
-		b.forward(now, f, d.link, seq, data)
+	number := datagram.Nearest(f.seen.Highest, seq)
+	unserved := f.served.First(number)
+	if !f.seen.First(number) {
+		return unserved
 	}
-	return isNew
+	b.forward(now, f, d.link, seq, data)
+	return false
 }
 
 // forward sends a frame on every branch except that of the link it came from, delivers it to local

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -128,14 +129,19 @@ func (m *medium) Message(from identity.NodeID, raw []byte) {
 			b.dropFeed(other)
 		}
 	}
-	widened := served > 0 && len(b.targets(d.flow)) > served
-	if widened {
+	if served > 0 && len(b.targets(d.flow)) > served {
 		b.plan(now, d.flow)
 		d.castAgain(d.flow.kept)
+		d.flow.served = datagram.Window{}
 	}
-	isNew := b.forwardIfNew(now, d, s.seq, s.data)
-	if widened && !isNew && s.class != Control { // speech is not kept
+	owed := b.forwardIfNew(now, d, s.seq, s.data)
+	if owed && s.class != Control { // speech is not kept, so each copy stands in for the overheard frame
 		d.castAgain([]keptFrame{{seq: s.seq, data: s.data}})
+		for _, br := range d.flow.branches {
+			if !br.link.closed {
+				br.sendMedia(now, s.seq, s.data)
+			}
+		}
 	}
 }
 

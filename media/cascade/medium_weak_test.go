@@ -65,3 +65,31 @@ func TestARelayForwardsSpeechThatItHasOverheard(t *testing.T) {
 		}
 	})
 }
+
+// Node 2 overhears several frames before the first copy names it as the relay for node 3.
+func TestARelayForwardsEachOverheardFrameOnce(t *testing.T) {
+	inWorld(t, 4, func(t *testing.T, w *world) {
+		const frames, transmitters = 3, 3
+		e := w.column()
+		all := w.share(0, 1, 2, 3)
+		sent := make(chan struct{})
+		e.queue <- func() {
+			e.ports[3].handler = fading{e.ports[3].handler, w.nodes[1].Self()}
+			<-sent
+		}
+		e.take()
+		for range frames {
+			if err := all[0].Send(frame{Class: cascade.Voice, Data: []byte{1}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		close(sent)
+		pass(time.Second)
+		if got := len(all[3].frames); got != frames {
+			t.Errorf("the last node has %d frames, want %d", got, frames)
+		}
+		if got, _ := e.take(); got != frames*transmitters {
+			t.Errorf("%d messages were sent, want %d", got, frames*transmitters)
+		}
+	})
+}
