@@ -112,6 +112,9 @@ func playColumn(t *testing.T, c column, seed uint64) {
 		for _, s := range spurts {
 			all = append(all, s.Delays(pages)...)
 			fmt.Printf("  live by node:%s; confirmed by %d %s\n", liveByNode(s, pages), s.Confirmations(), s.Refusal)
+			if s.Refusal != "" {
+				u.t.Errorf("the speaker is told %q, want to stay on the air", s.Refusal)
+			}
 		}
 		slices.Sort(all)
 		fmt.Printf("%.1f %% live; p95 %v; airtime %.1f %%\n", percentLive(all), all.Percentile(95), load[0])
@@ -121,9 +124,10 @@ func playColumn(t *testing.T, c column, seed uint64) {
 	})
 }
 
+// percentLive is 0 if nothing was spoken.
 func percentLive(sorted exercise.Delays) float64 {
 	live, _ := slices.BinarySearch(sorted, liveWithin+1)
-	return 100 * float64(live) / float64(len(sorted))
+	return 100 * float64(live) / float64(max(len(sorted), 1))
 }
 
 func liveByNode(s exercise.Spurt, pages []*exercise.Talker) string {
