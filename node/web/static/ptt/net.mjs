@@ -10,6 +10,7 @@ import { fetched } from '../keep/fetched.mjs';
 import { ALL, heardOf } from '../voice/nets.mjs';
 import { spurtOf } from '../voice/note.mjs';
 import { PRECEDENCES, precedenceOf } from '../ui/parts.mjs';
+import { Missed } from './missed.mjs';
 import * as ogg from './ogg.mjs';
 import { Player } from './player.mjs';
 
@@ -44,6 +45,7 @@ export const placeOf = (spurt, precedence, seq) => new TextEncoder().encode(`${s
 
 export class Net {
   player = new Player();
+  missed = new Missed();
   /** @type {Member[]} */
   members = [];
   /** @type {Listener[]} */

@@ -10,6 +10,7 @@ import { glyph } from '../keep/looks.mjs';
 import { FRAME_S, kept, save } from '../voice/nets.mjs';
 import { minutes } from '../voice/note.mjs';
 import { holdable } from './keys.mjs';
+import { RESULT_MS } from './missed.mjs';
 import { choose, maySpeak, nets, now } from './nets.mjs';
 import { ALERT } from './player.mjs';
 import * as sound from './sound.mjs';
@@ -17,8 +18,7 @@ import * as sound from './sound.mjs';
 /** @typedef {import('./net.mjs').Net} Net */
 /** @typedef {Net['player']['history'][number]} Played */
 
-const END_STATES = ['heard', 'noted', 'failed'];
-const RESULT_MS = 6000;
+const END_STATES = ['heard', 'noted'];
 const MOST_NAMES = 3; // in the status line; the dialog marks all
 
 /**
@@ -31,19 +31,36 @@ const resultShownAt = new WeakMap();
  * Returns the result of a press that has ended, as a style name and a text.
  * @param {import('./speak.mjs').Turn} turn @returns {[string, string]}
  */
-function resultOf({ state: end, why, missed }) {
+function resultOf({ state: end, why, heardByAll }) {
   if (end === 'failed') return ['bad', t(why === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')];
-  if (missed.length === 0) return [end, t(`net.end.${end}`)];
-  const names = missed.slice(0, MOST_NAMES).map((m) => nameText({ id: m.user, name: m.name })).join(', ');
-  return ['note', t('net.end.missed', { names: missed.length > MOST_NAMES ? `${names} +${missed.length - MOST_NAMES}` : names })];
+  return heardByAll ? ['heard', t('net.end.heard')] : [end, t(`net.end.${end}`)];
 }
 
 /**
- * Returns a channel's status as a style name and a text.
- * @param {Net} net @returns {[string, string]}
+ * The timer that ends each channel's display of names.
+ * @type {WeakMap<Net, number>}
  */
-function stateOf(net) {
-  const turn = now.turn?.net === net ? now.turn : null;
+const namesTimers = new WeakMap();
+
+/**
+ * Returns the status that names those who missed a transmission, or null once it has been shown.
+ * @param {Net} net @returns {[string, string] | null}
+ */
+function missedOf(net) {
+  const leftMs = net.missed.show(performance.now());
+  if (leftMs === 0) return null;
+  clearTimeout(namesTimers.get(net));
+  namesTimers.set(net, setTimeout(() => changed('nets'), leftMs + 50));
+  const { members } = net.missed;
+  const names = members.slice(0, MOST_NAMES).map((m) => nameText({ id: m.user, name: m.name })).join(', ');
+  return ['note', t('net.end.missed', { names: members.length > MOST_NAMES ? `${names} +${members.length - MOST_NAMES}` : names })];
+}
+
+/**
+ * Returns the status of a channel on which somebody speaks or something is wrong, and otherwise null.
+ * @param {Net} net @param {import('./speak.mjs').Turn | null} turn @returns {[string, string] | null}
+ */
+function activityOf(net, turn) {
   const { user, precedence = 0 } = net.player.playing ?? net.floor;
   if (turn?.speaking && turn.state === 'note') return ['note', t(`net.note.${turn.why}`)];
   if (turn?.speaking) return turn.state === 'live' ? ['own', t(turn.precedence ? 'net.you_alert' : 'net.you')] : ['wait', t('net.moment')];
@@ -55,13 +72,36 @@ function stateOf(net) {
   }
   if (sound.microphoneLost()) return ['bad', t('voice.no_microphone')];
   if (turn?.interrupted && net.connected) return ['bad', t('net.interrupted')];
-  if (turn && END_STATES.includes(turn.state)) {
-    if (!resultShownAt.has(turn)) {
-      resultShownAt.set(turn, performance.now());
-      setTimeout(() => changed('nets'), RESULT_MS + 50);
-    }
-    if (performance.now() - Number(resultShownAt.get(turn)) < RESULT_MS) return resultOf(turn);
+  if (turn?.state === 'failed') return recentResultOf(turn);
+  return null;
+}
+
+/**
+ * Returns the result of a press for RESULT_MS from the first call, and then null.
+ * @param {import('./speak.mjs').Turn} turn
+ */
+function recentResultOf(turn) {
+  if (!resultShownAt.has(turn)) {
+    resultShownAt.set(turn, performance.now());
+    setTimeout(() => changed('nets'), RESULT_MS + 50);
   }
+  return performance.now() - Number(resultShownAt.get(turn)) < RESULT_MS ? resultOf(turn) : null;
+}
+
+/**
+ * Returns a channel's status as a style name and a text.
+ * @param {Net} net @returns {[string, string]}
+ */
+function stateOf(net) {
+  const turn = now.turn?.net === net ? now.turn : null;
+  const activity = activityOf(net, turn);
+  if (activity) {
+    net.missed.hide(performance.now());
+    return activity;
+  }
+  const endedWithoutNames = turn && END_STATES.includes(turn.state) && turn.missed.length === 0;
+  const result = missedOf(net) ?? (endedWithoutNames ? recentResultOf(turn) : null);
+  if (result) return result;
   if (turn?.state === 'waiting' && turn.noted) return ['noted', t('net.end.noted')];
   if (!net.connected) return ['wait', t('net.connecting')];
   const others = net.members.filter((m) => m.user !== net.user);
@@ -139,7 +179,7 @@ function replayRow(net, { spurt, at }) {
 /** @param {Net} net @param {string} user */
 function memberStatus(net, user) {
   const status = t(net.listens(user) ? 'net.listens' : 'net.away');
-  const missed = now.turn?.net === net && now.turn.missed.some((m) => m.user === user);
+  const missed = net.missed.members.some((m) => m.user === user);
   return missed ? t('net.missed', { status }) : status;
 }
 

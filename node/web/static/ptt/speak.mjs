@@ -60,6 +60,8 @@ export class Turn {
    * @type {import('./net.mjs').Member[]}
    */
   missed = [];
+  /** Every other member has confirmed. An archive gets the voice note even so. */
+  heardByAll = false;
   /** @type {Uint8Array[]} */
   frames = [];
   #sent = 0; // frames
@@ -287,14 +289,20 @@ export class Turn {
 
   #endAsVoiceNote() {
     this.#sendVoiceNote();
-    if (this.noted && this.state === 'waiting') this.missed = this.#audience.unconfirmed();
     this.#done(this.noted ? 'noted' : 'nothing');
+  }
+
+  #recordOutcome() {
+    this.missed = this.#audience.unconfirmed();
+    this.heardByAll = this.missed.length === 0 && this.net.members.length > 1;
+    this.net.missed.record(this.missed, performance.now());
   }
 
   /** @param {Turn['state']} end */
   #done(end) {
     if (!undecided.delete(this)) return;
     this.#freeMicrophone();
+    if (this.state === 'waiting' && end !== 'nothing') this.#recordOutcome();
     if (end !== 'noted') outbox.remove(this.#outboxId);
     this.net.spoken.delete(this.id);
     this.frames = [];
