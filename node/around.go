@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/media/cascade"
+	"outrider/mesh/announce"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/gossip"
@@ -34,6 +35,9 @@ type Around struct {
 	// Interfaces lists the network interfaces that are measured and may become broadcast
 	// channels. It is called every few seconds. If Links is set, nil means no interfaces.
 	Interfaces func() []Interface
+
+	// Announcements carries LAN discovery in place of the machine's multicast sockets.
+	Announcements *announce.Medium
 
 	// Radio opens the device of a packet radio.
 	Radio func(ctx context.Context, device string) (io.ReadWriteCloser, error)

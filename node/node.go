@@ -138,6 +138,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	n.near.SetKeys(trust.GossipKeys(m, n.clock.Now()).All)
 	n.near.KeepRatesIn(n.home.Place(packetradio.Dir, "interfaces"))
 	measure := reach.Measure(n.cfg, n.home.ID(), n.near, n.around.Interfaces, n.log)
+	n.near.AnnounceWith(n.clock.Shown, n.around.Announcements)
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.silence.Run(ctx) })

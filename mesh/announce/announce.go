@@ -99,7 +99,19 @@ type Config struct {
 	// Changed returns a channel that is signalled when Around or Quiet may have changed. If it is nil
 	// or returns nil, they are polled.
 	Changed func() <-chan struct{}
-	Log     *slog.Logger
+	// Medium, if set, replaces the machine's interfaces and multicast sockets.
+	Medium *Medium
+	Log    *slog.Logger
+}
+
+// A Medium carries announcements on one simulated interface, for nodes that run in virtual time.
+type Medium struct {
+	Iface string
+	Addr  netip.Prefix // this node's address, with the length of the subnet
+	// Send passes a packet to all nodes in range. It does not wait.
+	Send func(packet []byte) error
+	// Recv waits for the next packet of another node.
+	Recv func(ctx context.Context) (packet []byte, from netip.Addr, err error)
 }
 
 // Found describes a node that is currently on one of this machine's LANs.
@@ -127,6 +139,10 @@ func Open(c Config) (*Announcer, error) {
 		return nil, errors.New("announce: open: self, mesh port, pace and log are needed")
 	}
 	a := &Announcer{c: c, crowd: crowd.New("announcements", limits, c.Log), talk: newTalker(c)}
+	if c.Medium != nil {
+		a.sockets = []*groupSocket{c.Medium.socket()}
+		return a, nil
+	}
 	var errs []error
 	for _, open := range []func() (*groupSocket, error){openIPv4, openIPv6} {
 		w, err := open()
@@ -186,15 +202,22 @@ func (a *Announcer) Run(ctx context.Context) error {
 // pollInterfaces updates the sockets' interfaces, and restarts the fast announcements if an
 // address has appeared.
 func (a *Announcer) pollInterfaces(now time.Time) {
-	addrs, fresh := here.Addrs(), false
+	addrs, fresh := a.localAddrs(), false
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	for _, w := range a.sockets {
 		fresh = w.follow(addrs, a.c.On) || fresh
 	}
 	if fresh {
-		a.mu.Lock()
-		defer a.mu.Unlock()
 		a.talk.begin(now)
 	}
+}
+
+func (a *Announcer) localAddrs() []here.Addr {
+	if m := a.c.Medium; m != nil {
+		return []here.Addr{{IP: m.Addr.Addr(), Bits: m.Addr.Bits(), Iface: m.Iface, Multicast: true, Carrier: true}}
+	}
+	return here.Addrs()
 }
 
 // announceIfDue sends an announcement on every interface if one is due, and returns the time
@@ -247,7 +270,7 @@ func (a *Announcer) receive(ctx context.Context, w *groupSocket) {
 	defer stop()
 	b := make([]byte, packetSize+1)
 	for {
-		n, from, err := w.conn.ReadFromUDPAddrPort(b)
+		n, from, err := w.read(ctx, b)
 		if ctx.Err() != nil {
 			return
 		}
@@ -258,8 +281,7 @@ func (a *Announcer) receive(ctx context.Context, w *groupSocket) {
 			}
 			continue
 		}
-		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		if n != packetSize || !a.crowd.Admit(from.Addr()) {
+		if n != packetSize || !a.crowd.Admit(from) {
 			continue
 		}
 		a.mu.Lock()
@@ -269,7 +291,7 @@ func (a *Announcer) receive(ctx context.Context, w *groupSocket) {
 			a.c.Clone()
 		}
 		if ok && s.node != a.c.Self && !a.c.Known(s.node) {
-			a.c.Found(Found{s.node, netip.AddrPortFrom(from.Addr(), s.mesh), netip.AddrPortFrom(from.Addr(), s.gossip)})
+			a.c.Found(Found{s.node, netip.AddrPortFrom(from, s.mesh), netip.AddrPortFrom(from, s.gossip)})
 		}
 	}
 }

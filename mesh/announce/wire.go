@@ -1,6 +1,7 @@
 package announce
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -27,8 +28,8 @@ var (
 
 // A groupSocket is the multicast socket for one IP version, with the interfaces on which it is used.
 type groupSocket struct {
-	conn  *net.UDPConn
 	group netip.Addr
+	read  func(ctx context.Context, b []byte) (n int, from netip.Addr, err error) // ends with ctx or with close
 	write func(b []byte, index int, to net.Addr) error
 	join  func(*net.Interface) error // joins the group on an interface
 	close func()
@@ -68,7 +69,20 @@ func openIPv6() (*groupSocket, error) {
 }
 
 func newGroupSocket(conn *net.UDPConn, group netip.Addr, write func([]byte, int, net.Addr) error, enter func(*net.Interface) error) *groupSocket {
-	return &groupSocket{conn: conn, group: group, write: write, join: enter, close: sync.OnceFunc(func() { _ = conn.Close() })}
+	read := func(_ context.Context, b []byte) (int, netip.Addr, error) {
+		n, from, err := conn.ReadFromUDPAddrPort(b)
+		return n, from.Addr().Unmap(), err
+	}
+	return &groupSocket{group: group, read: read, write: write, join: enter, close: sync.OnceFunc(func() { _ = conn.Close() })}
+}
+
+func (m *Medium) socket() *groupSocket {
+	read := func(ctx context.Context, b []byte) (int, netip.Addr, error) {
+		packet, from, err := m.Recv(ctx)
+		return copy(b, packet), from, err
+	}
+	write := func(b []byte, _ int, _ net.Addr) error { return m.Send(b) }
+	return &groupSocket{group: group4, read: read, write: write, join: func(*net.Interface) error { return nil }, close: func() {}}
 }
 
 // bind opens a socket that receives only the group's packets, and shares its port with gossip.

@@ -28,7 +28,7 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 	a, err := announce.Open(announce.Config{
 		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: announceInterval(c.LinkClass()),
 		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn, Align: sleep.Aligned, Changed: near.changes.channel,
-		Keys: near.allKeys, Known: near.member, Around: near.memberCount, Found: near.announced, Log: log,
+		Keys: near.allKeys, Known: near.member, Around: near.memberCount, Found: near.announced, Medium: near.medium, Log: log,
 		Clone: func() {
 			if !near.cloned.Swap(true) {
 				log.Error("another machine uses this node's identity: see `outrider doctor`")
@@ -43,6 +43,12 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 		near.awaitMeasurement(ctx)
 		return a.Run(ctx)
 	}
+}
+
+// AnnounceWith names the clock by which announcements are dated, and the medium that carries them.
+// A nil medium is the machine's multicast sockets. It comes before Announce.
+func (n *Near) AnnounceWith(clock func() time.Time, medium *announce.Medium) {
+	n.clock, n.medium = clock, medium
 }
 
 // nearChanges tells LAN discovery that gossip's members or an interface's mode may have changed.

@@ -41,6 +41,8 @@ type Near struct {
 	radios  *radio.Radios          // set by Measure
 	silent  func(link string) bool // reports whether an interface is under radio silence
 	changes nearChanges
+	clock   func() time.Time // see AnnounceWith; may be nil
+	medium  *announce.Medium
 	rates   string      // the file that keeps the rates of thin interfaces; may be empty
 	cloned  atomic.Bool // another machine has announced this node's ID
 
