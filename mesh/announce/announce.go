@@ -2,9 +2,9 @@
 // periodic encrypted multicast announcements. Call Open, then Announcer.Run.
 //
 // An outsider sees 108 random bytes that never repeat and identify neither node nor network.
-// Nodes that have only an older network secret are still discovered. A replayed packet causes
-// no reaction: a node reports a peer only if the peer echoes a number that the node sent in the
-// last minutes, and its timing does not depend on received packets. A discovery is only a hint.
+// Nodes that have only an older network secret are still discovered. A replayed packet discovers
+// nobody: a node reports a peer only if the peer echoes a number that the node sent in the last
+// minutes. A discovery is only a hint.
 // Any holder of a network secret, even an old one, can announce anything, and only a
 // certificate makes a peer a neighbour (see mesh/cla/p2p).
 //
@@ -20,25 +20,42 @@
 //	             mesh port  2 bytes, big endian, TCP and UDP
 //	             gossip port  2 bytes
 //	             numbers    4 × 8 bytes, of recently received announcements that were
-//	                        encrypted with the same key; zero for none
-//	             reserved   11 bytes, zero, not read
+//	                        encrypted with the same key; or calls: the first 8 bytes of
+//	                        the NodeID of a peer that the sender has lost; zero for none
+//	             date       4 bytes, big endian: the low bits of the sender's Unix time in
+//	                        seconds; zero in an answer, and from earlier releases
+//	             reserved   7 bytes, zero, not read
 //	tag        16 bytes
 //
 // The node's address is the packet's source address. A node encrypts with its newest key, and
 // every second time with an older one while a peer still uses that key.
 //
+// # Timing
+//
+// A node sends three kinds of announcement:
+//
+//   - Regular ones follow Config.Pace.
+//   - An answer echoes an announcement at once, if its date is within 30 s of the node's clock and one
+//     of the two nodes lacks contact with the other. The first answer of a group serves for all.
+//   - Searches are additional announcements at the pace of Config.Search. A node leaves its search out
+//     while three of its neighbours search the same interface.
+//
+// Answers and searches stay off thin interfaces.
+//
 // # Rationale
 //
-//   - There are no replies. A reply would tell a replaying attacker that a node of the
-//     network is here, and clocks are too unreliable to detect old packets by timestamp.
-//     The cost is that discovery takes a second or two longer.
+//   - An answer tells that a node of the network is here. The date keeps a recording from getting
+//     one, except in its first 30 s and from a node that has not heard the original. Nodes whose
+//     clocks differ by more get no answers, and meet with the next announcement of each.
+//   - A node that has had nothing to send may not have noticed that a peer was away. The peer's call
+//     gets an answer from it all the same.
 //   - It uses multicast, because a broadcast would reach the gossip sockets of earlier
 //     releases. It uses port 7410, which firewalls already open for gossip.
 //   - Ten neighbours together send as much as two, 54 kB an hour. With more, each sends
 //     4.5 kB an hour, because its neighbours may be on other LANs and a newcomer to this
 //     one must be found quickly.
 //   - Any holder of an old secret, including a revoked node, sees who is on its LAN. A
-//     node's announcement rate reveals whether it is alone.
+//     node's announcement rate reveals whether it is alone, and whether it searches.
 package announce
 
 import (
@@ -83,12 +100,21 @@ type Config struct {
 	On func(here.Addr) bool
 	// Quiet, if set, reports whether sending on an interface is currently forbidden.
 	Quiet func(iface string) bool
+	// Thin, if set, reports whether an interface has airtime only for regular announcements.
+	Thin func(iface string) bool
+	// Search, if set, returns the pause between additional announcements, or 0 if the node has no
+	// reason to find new neighbours quickly.
+	Search func() time.Duration
+	// Clock, if set, replaces the system's clock for the dates of announcements.
+	Clock func() time.Time
 	// Keys returns the gossip keys of all network secrets, newest first. It must return at least one.
 	Keys func() [][]byte
 	// Known reports whether this node already has contact with a peer. The function Around
 	// returns the number of such peers.
 	Known  func(identity.NodeID) bool
 	Around func() int
+	// Missed, if set, lists peers that this node has lost, and that may not have noticed.
+	Missed func() []identity.NodeID
 	// Found is called for each discovered node that is not Known. It must not block.
 	Found func(Found)
 	// Clone, if set, is called when another machine on a LAN uses this node's identity.
@@ -96,8 +122,8 @@ type Config struct {
 	// Align, if set, may shorten the pause between two checks, so that they share a wake-up of the
 	// processor with other work. It does not move scheduled announcements.
 	Align func(time.Duration) time.Duration
-	// Changed returns a channel that is signalled when Around or Quiet may have changed. If it is nil
-	// or returns nil, they are polled.
+	// Changed returns a channel that is signalled when Around, Quiet or Search may have changed.
+	// If it is nil or returns nil, they are polled.
 	Changed func() <-chan struct{}
 	// Medium, if set, replaces the machine's interfaces and multicast sockets.
 	Medium *Medium
@@ -127,9 +153,12 @@ type Announcer struct {
 	sockets []*groupSocket
 	crowd   *crowd.Crowd
 
-	mu    sync.Mutex
-	talk  *talker
-	quiet map[string]bool // by interface name, as of the last check
+	asked chan struct{} // 1 deep: an answer was planned
+
+	mu     sync.Mutex
+	talk   *talker
+	search searcher
+	quiet  map[string]bool // by interface name, as of the last check
 }
 
 // Open opens the sockets. Nothing is sent or received before Run. Call Open before opening a
@@ -138,7 +167,7 @@ func Open(c Config) (*Announcer, error) {
 	if c.Self.IsZero() || c.MeshPort == 0 || c.Pace <= 0 || c.Log == nil {
 		return nil, errors.New("announce: open: self, mesh port, pace and log are needed")
 	}
-	a := &Announcer{c: c, crowd: crowd.New("announcements", limits, c.Log), talk: newTalker(c)}
+	a := &Announcer{c: c, crowd: crowd.New("announcements", limits, c.Log), talk: newTalker(c), asked: make(chan struct{}, 1)}
 	if c.Medium != nil {
 		a.sockets = []*groupSocket{c.Medium.socket()}
 		return a, nil
@@ -175,6 +204,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 		select {
 		case <-changed:
 			signalled = true
+		case <-a.asked:
 		case <-timer.C:
 		case <-ctx.Done():
 			return nil
@@ -220,23 +250,57 @@ func (a *Announcer) localAddrs() []here.Addr {
 	return here.Addrs()
 }
 
-// announceIfDue sends an announcement on every interface if one is due, and returns the time
-// until the next. Each packet is encrypted separately, so that an observer cannot tell that two
-// LANs share a node.
+// announceIfDue sends the announcements that are due, and returns the time until the next.
 func (a *Announcer) announceIfDue(now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.followQuiet(now)
-	if !a.talk.due(now) {
-		return a.talk.next.Sub(now)
+	if a.talk.due(now) {
+		key := a.talk.key(now)
+		a.send(func(string) bool { return true }, func() ([]byte, error) { return a.talk.nextPacket(now, key) })
 	}
-	key := a.talk.key(now)
+	for _, due := range a.talk.dueAnswers(now) {
+		a.send(a.hasAirtime, func() ([]byte, error) { return a.talk.answerPacket(now, due) })
+	}
+	if a.c.Search != nil && a.search.due(now, a.c.Search()) {
+		a.sendSearch(now)
+	}
+	return earliest(a.talk.next, a.talk.answers.due, a.search.next).Sub(now)
+}
+
+// earliest returns the first of the times that are set. The first argument must be.
+func earliest(first time.Time, others ...time.Time) time.Time {
+	for _, t := range others {
+		if !t.IsZero() && t.Before(first) {
+			first = t
+		}
+	}
+	return first
+}
+
+func (a *Announcer) hasAirtime(iface string) bool { return a.c.Thin == nil || !a.c.Thin(iface) }
+
+// sendSearch sends one packet on each interface that needs it, by IPv4 if the interface has that.
+// The caller holds a.mu.
+func (a *Announcer) sendSearch(now time.Time) {
+	done := map[string]bool{}
+	needed := func(iface string) bool {
+		first := !done[iface]
+		done[iface] = true
+		return first && a.hasAirtime(iface) && !a.search.covered(iface)
+	}
+	a.send(needed, func() ([]byte, error) { return a.talk.nextPacket(now, a.talk.keys()[0]) })
+}
+
+// send sends a packet on the selected interfaces, unless they are quiet. Each packet is built
+// separately, so that an observer cannot tell that two LANs share a node. The caller holds a.mu.
+func (a *Announcer) send(selected func(iface string) bool, build func() ([]byte, error)) {
 	for _, w := range a.sockets {
 		for _, on := range w.on {
-			if a.quiet[on.Iface] {
+			if a.quiet[on.Iface] || !selected(on.Iface) {
 				continue
 			}
-			packet, err := a.talk.nextPacket(now, key)
+			packet, err := build()
 			if err == nil {
 				err = w.send(packet, on.Index)
 			}
@@ -245,7 +309,6 @@ func (a *Announcer) announceIfDue(now time.Time) time.Duration {
 			}
 		}
 	}
-	return a.talk.next.Sub(now)
 }
 
 // followQuiet updates a.quiet. When an interface may send again, it joins the group there and
@@ -284,9 +347,7 @@ func (a *Announcer) receive(ctx context.Context, w *groupSocket) {
 		if n != packetSize || !a.crowd.Admit(from) {
 			continue
 		}
-		a.mu.Lock()
-		s, ok := a.talk.hear(time.Now(), b[:n])
-		a.mu.Unlock()
+		s, ok := a.hear(w, from, b[:n])
 		if ok && s.node == a.c.Self && a.c.Clone != nil {
 			a.c.Clone()
 		}
@@ -294,6 +355,24 @@ func (a *Announcer) receive(ctx context.Context, w *groupSocket) {
 			a.c.Found(Found{s.node, netip.AddrPortFrom(from, s.mesh), netip.AddrPortFrom(from, s.gossip)})
 		}
 	}
+}
+
+// hear passes a packet to the talker and the searcher, and wakes Run if an answer is planned.
+func (a *Announcer) hear(w *groupSocket, from netip.Addr, packet []byte) (s sighting, present bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now, planned := time.Now(), a.talk.answers.due
+	s, present = a.talk.hear(now, packet)
+	if s.asks && a.c.Known(s.node) {
+		a.search.overhear(now, w.interfaceOf(from), s.node)
+	}
+	if a.talk.answers.due.After(planned) {
+		select {
+		case a.asked <- struct{}{}:
+		default:
+		}
+	}
+	return s, present
 }
 
 // Refused reports the packets that the rate limit dropped before decryption.

@@ -5,12 +5,13 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
+	"time"
 
 	"outrider/mesh/identity"
 )
 
 // The layout of an announcement, as described in the package comment. The constants atNode to
-// atEchoes are offsets in the plaintext.
+// atDate are offsets in the plaintext.
 const (
 	version    = 1
 	nonceSize  = 12
@@ -24,6 +25,7 @@ const (
 	atMesh   = atNode + len(identity.NodeID{})
 	atGossip = atMesh + 2
 	atEchoes = atGossip + 2
+	atDate   = atEchoes + maxEchoes*numberSize
 )
 
 var aad = []byte("outrider/v1/announcement\x00")
@@ -33,11 +35,18 @@ type number [numberSize]byte
 
 func numberOf(packet []byte) number { return number(packet[:numberSize]) }
 
+// callTo returns what a node puts among its echoes to call another that it has lost.
+func callTo(id identity.NodeID) number { return number(id[:numberSize]) }
+
+// dateOf returns the low 32 bits of the Unix time in seconds.
+func dateOf(t time.Time) uint32 { return uint32(t.Unix()) }
+
 // An announcement is the plaintext of a packet.
 type announcement struct {
 	node         identity.NodeID
 	mesh, gossip uint16            // ports
-	echoes       [maxEchoes]number // numbers of announcements that the sender has received
+	echoes       [maxEchoes]number // numbers of announcements that the sender has received, and calls
+	date         uint32            // the sender's clock if it asks for an answer, otherwise 0; see dateOf
 }
 
 func sealer(key []byte) (cipher.AEAD, error) {
@@ -62,6 +71,7 @@ func seal(key []byte, t announcement) ([]byte, error) {
 	for i, n := range t.echoes {
 		copy(plain[atEchoes+i*numberSize:], n[:])
 	}
+	binary.BigEndian.PutUint32(plain[atDate:], t.date)
 	b := make([]byte, nonceSize, packetSize)
 	if _, err := rand.Read(b); err != nil {
 		return nil, err
@@ -92,6 +102,7 @@ func open(keys [][]byte, packet []byte) (t announcement, key int, ok bool) {
 		for i := range t.echoes {
 			t.echoes[i] = number(plain[atEchoes+i*numberSize:][:numberSize])
 		}
+		t.date = binary.BigEndian.Uint32(plain[atDate:])
 		return t, i, t.mesh != 0
 	}
 	return t, 0, false

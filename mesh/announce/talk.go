@@ -2,9 +2,12 @@ package announce
 
 import (
 	"bytes"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"outrider/mesh/identity"
 )
@@ -15,7 +18,7 @@ const (
 	echoFor    = 2 * time.Minute // how long a received announcement is echoed
 	lookTime   = time.Second     // interval between checks of the number of known peers
 	numberLife = 3 * time.Minute // how long an echo of this node's own number is accepted
-	maxSent    = 64              // own numbers remembered
+	maxSent    = 512             // own numbers remembered
 	maxHeard   = 64              // nodes whose announcements are echoed
 	maxPast    = 1024            // packets remembered to detect replays
 )
@@ -27,14 +30,16 @@ var fastPauses = []time.Duration{0, time.Second, time.Second, 2 * time.Second, 2
 // A talker holds the protocol logic: when to announce, what to send, and which announcements
 // prove that their sender is present. It does no I/O and reads no clock.
 //
-// Its timing does not depend on received packets, so replaying a recording reveals nothing.
+// The timing of its regular announcements does not depend on received packets. Answers do: see answer.go.
 type talker struct {
 	self         identity.NodeID
 	mesh, gossip uint16        // this node's ports
 	pace         time.Duration // see Config.Pace
 	keys         func() [][]byte
-	known        func(identity.NodeID) bool // see Config.Known
-	around       func() int                 // see Config.Around
+	known        func(identity.NodeID) bool    // see Config.Known
+	around       func() int                    // see Config.Around
+	missed       func() []identity.NodeID      // see Config.Missed
+	clock        func(now time.Time) time.Time // converts now to the time of Config.Clock
 
 	next     time.Time     // when the next announcement is due
 	lastSent time.Time     // when the last was sent
@@ -48,6 +53,8 @@ type talker struct {
 	past   map[number]struct{} // numbers of received packets
 	oldest []number            // the keys of past, oldest first
 	older  bool                // alternates; true when an older key may be used
+
+	answers answers
 }
 
 type sent struct {
@@ -60,12 +67,15 @@ type lastHeard struct {
 	number number
 	key    []byte
 	at     time.Time
+
+	answers *rate.Limiter // of the answers to this node
 }
 
-// A sighting is a node that has proved that it is on the LAN now.
+// A sighting is the sender of an announcement.
 type sighting struct {
 	node         identity.NodeID
 	mesh, gossip uint16
+	asks         bool // the announcement has a current date, so nodes in range may answer it
 }
 
 // begin restarts the fast announcements, after an interface has appeared or all peers have gone.
@@ -112,9 +122,14 @@ func (t *talker) pause(around int) time.Duration {
 	return pause * t.jitter / 100
 }
 
-// nextPacket builds an announcement for one interface, and remembers its number.
+// nextPacket builds an announcement that asks for answers, for one interface.
 func (t *talker) nextPacket(now time.Time, key []byte) ([]byte, error) {
-	packet, err := seal(key, announcement{node: t.self, mesh: t.mesh, gossip: t.gossip, echoes: t.echoes(now, key)})
+	return t.seal(now, key, t.echoes(now, key), dateOf(t.clock(now)))
+}
+
+// seal builds an announcement, and remembers its number.
+func (t *talker) seal(now time.Time, key []byte, echoes [maxEchoes]number, date uint32) ([]byte, error) {
+	packet, err := seal(key, announcement{node: t.self, mesh: t.mesh, gossip: t.gossip, echoes: echoes, date: date})
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +161,8 @@ func (t *talker) key(now time.Time) []byte {
 }
 
 // echoes returns the latest numbers of the unknown nodes that use key. Seeing its number proves
-// to such a node that this announcement is no replay. If there are too many, a random subset is
-// chosen each time.
+// to such a node that this announcement is no replay. Calls to missed nodes fill the remaining
+// places. If there are too many of either, a random subset is chosen each time.
 func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 	var all []number
 	for id, v := range t.heard {
@@ -160,24 +175,45 @@ func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 		}
 	}
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	missed := t.missed()
+	for _, i := range rand.Perm(len(missed)) {
+		all = append(all, callTo(missed[i]))
+	}
 	copy(out[:], all)
 	return out
 }
 
-// hear processes a received packet. It reports a sighting only if the packet echoes a recent
-// number of this node, which a replay cannot. A sighting of this node's own ID means that a
-// clone is running.
-func (t *talker) hear(now time.Time, packet []byte) (s sighting, ok bool) {
+// hear processes a received packet. The sender is present only if the packet echoes a recent
+// number of this node, which a replay cannot. If this node's own ID is present, a clone is running.
+func (t *talker) hear(now time.Time, packet []byte) (s sighting, present bool) {
 	keys := t.keys()
 	said, key, ok := open(keys, packet)
 	own := func(s sent) bool { return s.number == numberOf(packet) }
 	if !ok || slices.ContainsFunc(t.sent, own) || t.isReplay(numberOf(packet)) {
 		return s, false
 	}
-	if _, there := t.heard[said.node]; there || len(t.heard) < maxHeard {
-		t.heard[said.node] = lastHeard{numberOf(packet), keys[key], now}
+	t.remember(said.node, lastHeard{number: numberOf(packet), key: keys[key], at: now})
+	present = t.echoesOwn(now, said.echoes)
+	asks := said.node != t.self && t.isCurrent(now, said.date)
+	if asks && t.needsAnswer(said, present) {
+		t.planAnswer(now, said.node)
 	}
-	return sighting{said.node, said.mesh, said.gossip}, t.echoesOwn(now, said.echoes)
+	t.overhear(said)
+	return sighting{said.node, said.mesh, said.gossip, asks}, present
+}
+
+// remember records a node's latest announcement. If the table is full, the oldest entry makes room.
+func (t *talker) remember(id identity.NodeID, h lastHeard) {
+	before, there := t.heard[id]
+	if !there && len(t.heard) >= maxHeard {
+		oldestFirst := func(a, b identity.NodeID) int { return t.heard[a].at.Compare(t.heard[b].at) }
+		delete(t.heard, slices.MinFunc(slices.Collect(maps.Keys(t.heard)), oldestFirst))
+	}
+	h.answers = before.answers
+	if !there {
+		h.answers = rate.NewLimiter(rate.Every(t.pace), answerBurst)
+	}
+	t.heard[id] = h
 }
 
 // echoesOwn reports whether one of the echoes is a recent number of this node.
@@ -203,8 +239,16 @@ func (t *talker) isReplay(n number) bool {
 }
 
 func newTalker(c Config) *talker {
-	return &talker{
+	t := &talker{
 		self: c.Self, mesh: c.MeshPort, gossip: c.GossipPort, pace: c.Pace, keys: c.Keys, known: c.Known, around: c.Around,
 		heard: map[identity.NodeID]lastHeard{}, past: map[number]struct{}{},
+		missed: c.Missed, clock: func(now time.Time) time.Time { return now }, answers: newAnswers(),
 	}
+	if c.Missed == nil {
+		t.missed = func() []identity.NodeID { return nil }
+	}
+	if c.Clock != nil {
+		t.clock = func(time.Time) time.Time { return c.Clock() }
+	}
+	return t
 }

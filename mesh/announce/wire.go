@@ -144,6 +144,16 @@ func (w *groupSocket) joinUnless(quiet map[string]bool) {
 	w.unjoined = slices.DeleteFunc(w.unjoined, func(a here.Addr) bool { return !quiet[a.Iface] })
 }
 
+// interfaceOf returns the name of the interface on which a neighbour is, or "" if its address does not tell.
+func (w *groupSocket) interfaceOf(neighbour netip.Addr) string {
+	for _, a := range w.on {
+		if netip.PrefixFrom(a.IP, a.Bits).Contains(neighbour) { // never true for an address with a zone
+			return a.Iface
+		}
+	}
+	return neighbour.Zone()
+}
+
 func (w *groupSocket) send(b []byte, index int) error {
 	if !egress.Open(index) {
 		return egress.ErrSilent
