@@ -122,6 +122,12 @@ func (t *turns) when(addr string) int64 {
 	return 0
 }
 
+// triedWithin reports whether an address was tried less than d ago.
+func (t *turns) triedWithin(now time.Time, addr string, d time.Duration) bool {
+	n := t.next[addr]
+	return n != nil && now.Sub(n.tried) < d
+}
+
 // tried notes an attempt that did not make the peer live.
 func (t *turns) tried(now time.Time, addr string) {
 	n := t.next[addr]

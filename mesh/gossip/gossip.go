@@ -139,6 +139,7 @@ type Gossip struct {
 	changes chan Change
 	news    chan struct{} // 1 deep: dirty is not empty
 	nudge   chan struct{} // 1 deep: try to rejoin now
+	sighted chan sighting // nodes to join now; see Sighted
 	unsaved chan struct{} // 1 deep: the book is behind
 	sync    chan string   // 1 deep: a member to exchange lists with, as memberlist.Join takes it
 	ready   chan struct{} // closed when the sockets are open
@@ -199,7 +200,7 @@ func New(c Config) (*Gossip, error) {
 	}
 	g := &Gossip{
 		c: c, self: self, bind: bind, log: c.Log,
-		changes: make(chan Change), news: make(chan struct{}, 1), nudge: make(chan struct{}, 1),
+		changes: make(chan Change), news: make(chan struct{}, 1), nudge: make(chan struct{}, 1), sighted: make(chan sighting, maxSighted),
 		unsaved: make(chan struct{}, 1), sync: make(chan string, 1), ready: make(chan struct{}),
 		members: make(map[identity.NodeID]*member), owners: make(map[netip.AddrPort]identity.NodeID),
 		dirty: make(map[identity.NodeID]bool), behind: make(map[identity.NodeID]Peer), seeds: slices.Clone(c.Seeds),

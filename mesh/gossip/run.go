@@ -102,6 +102,7 @@ func (g *Gossip) instance(ctx context.Context, epoch uint64, first bool) error {
 	ictx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { g.rejoin(ictx, m) })
+	wg.Go(func() { g.joinSighted(ictx, m) })
 	err = g.watch(ictx, t.port, here)
 	cancel()
 	g.leave(t, m)

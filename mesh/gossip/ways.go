@@ -129,21 +129,6 @@ func (g *Gossip) met(id identity.NodeID, at netip.AddrPort) {
 	}
 }
 
-// Sighted reports that LAN discovery has found a node at a gossip address. The node is joined soon.
-func (g *Gossip) Sighted(id identity.NodeID, at netip.AddrPort) {
-	g.mu.Lock()
-	m := g.know(id)
-	if id == g.self || m == nil || m.live || at.Addr().Zone() != "" {
-		g.mu.Unlock()
-		return
-	}
-	m.peer.ID = id
-	m.peer.Gossip = first(m.peer.Gossip, at.String())
-	g.turns.heard(at.String())
-	g.mu.Unlock()
-	g.poke()
-}
-
 // know returns a node's record, creating it if there is room, and otherwise nil. The caller
 // holds g.mu.
 func (g *Gossip) know(id identity.NodeID) *member {
