@@ -1,0 +1,32 @@
+package mesh
+
+import (
+	"outrider/mesh/bundle"
+	"outrider/mesh/internal/index"
+)
+
+// Undelivered returns the highest precedence of the mail that a new contact might deliver, and
+// whether there is any: this node's own unconfirmed messages and files, and the FLASH that it
+// carries for others. Other relayed bundles do not count, because only their origin knows whether
+// anybody will confirm them. It scans the index; see HeldChanged for when to ask again.
+func (s *Shell) Undelivered() (highest bundle.Precedence, waits bool) {
+	s.look(func(m *Machine, _ Time) {
+		for slot, e := range m.idx.All() {
+			if awaitsContact(m.idx, slot, e) {
+				highest, waits = max(highest, e.Served()), true
+			}
+		}
+	})
+	return highest, waits
+}
+
+func awaitsContact(idx *index.Index, slot uint32, e *index.Entry) bool {
+	isMail := e.Kind == uint8(bundle.KindMessage) || e.Kind == uint8(bundle.KindBlob)
+	if e.State != index.Held || !isMail || idx.Flagged(slot, bundle.FlagLive|bundle.FlagReceipt) {
+		return false
+	}
+	if e.Is(index.FlagOwn) {
+		return !idx.NoReceipt(slot)
+	}
+	return e.Served() == bundle.Flash && !e.Is(index.FlagConsumed)
+}

@@ -1,0 +1,50 @@
+package mesh_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/bundle"
+	"outrider/mesh/cla/memcla"
+	"outrider/mesh/meshtest"
+)
+
+func TestUndeliveredIsOwnMailAndRelayedFlash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		origin, relay := startNode(t, 1, meshtest.NewStore(1), nil), startNode(t, 2, meshtest.NewStore(2), nil)
+		join(t, origin, relay, 1, memcla.Options{})
+		check := func(after, wantOrigin, wantRelay string) {
+			t.Helper()
+			time.Sleep(time.Minute) // virtual time, in which the two exchange everything
+			for n, want := range map[*testNode]string{origin: wantOrigin, relay: wantRelay} {
+				got := "nothing"
+				if highest, waits := n.Undelivered(); waits {
+					got = highest.String()
+				}
+				if got != want {
+					t.Errorf("after %s: node %d has %s undelivered, want %s", after, n.id[0], got, want)
+				}
+			}
+		}
+		note, _ := makeBundle(t, tagOf(9), 1, 100, bundle.Immediate)
+		if err := origin.Submit(t.Context(), note, mesh.SubmitOptions{NoReceipt: true}); err != nil {
+			t.Fatal(err)
+		}
+		check("a note that nobody confirms", "nothing", "nothing")
+
+		text, _ := makeBundle(t, tagOf(9), 2, 100, bundle.Routine)
+		submit(t, origin, text)
+		check("a text", bundle.Routine.String(), "nothing")
+
+		flash, key := makeBundle(t, tagOf(9), 3, 100, bundle.Flash)
+		submit(t, origin, flash)
+		check("a FLASH", bundle.Flash.String(), bundle.Flash.String())
+
+		if err := relay.Purge(t.Context(), bundle.NewPurgeRecord(flash, key)); err != nil {
+			t.Fatal(err)
+		}
+		check("its confirmation", bundle.Routine.String(), "nothing")
+	})
+}
