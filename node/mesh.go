@@ -164,9 +164,9 @@ func (n *member) inContact() (nodes []identity.NodeID) {
 // onLinks lists the nodes that mail reaches over links: the linked ones, and the members of the
 // LAN, to which those pass it on.
 func (n *member) onLinks() (nodes []identity.NodeID) {
-	failing := n.reach.FailingDials()
+	unreachable := n.reach.Unreachable()
 	for _, m := range n.near.Members() {
-		if !slices.Contains(failing, m.ID) {
+		if !slices.Contains(unreachable, m.ID) {
 			nodes = append(nodes, m.ID)
 		}
 	}

@@ -28,7 +28,8 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 	a, err := announce.Open(announce.Config{
 		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: announceInterval(c.LinkClass()),
 		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn, Align: sleep.Aligned, Changed: near.changes.channel,
-		Keys: near.allKeys, Known: near.member, Around: near.memberCount, Found: near.announced, Medium: near.medium, Log: log,
+		Keys: near.allKeys, Known: near.inContact, Around: near.memberCount, Missed: near.lost, Found: near.announced,
+		Thin: near.thinOn, Search: func() time.Duration { return time.Duration(near.searchPause.Load()) }, Clock: near.clock, Medium: near.medium, Log: log,
 		Clone: func() {
 			if !near.cloned.Swap(true) {
 				log.Error("another machine uses this node's identity: see `outrider doctor`")
@@ -51,7 +52,8 @@ func (n *Near) AnnounceWith(clock func() time.Time, medium *announce.Medium) {
 	n.clock, n.medium = clock, medium
 }
 
-// nearChanges tells LAN discovery that gossip's members or an interface's mode may have changed.
+// nearChanges tells LAN discovery that gossip's members, an interface's mode or the pause of the
+// search may have changed.
 type nearChanges struct {
 	c        chan struct{}
 	reported atomic.Bool // false while the node is still joining, when nothing calls signal

@@ -66,6 +66,7 @@ func (d *dialer) look(around []gossip.Neighbour) {
 			d.came = since
 			d.resetBackoff(nb.ID)
 		}
+		d.heardByGossip(nb)
 		c.around[nb.ID], c.since[nb.ID] = nb, since
 		p := overlay.Peer{ID: nb.ID, Doubt: d.isUnreliable(nb.ID)}
 		p.On, p.At = locate(ours, nb.Addrs)

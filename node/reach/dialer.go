@@ -65,17 +65,18 @@ type dialer struct {
 	restless chan struct{} // see endRest
 	expected atomic.Pointer[map[identity.NodeID]bool]
 
-	mu      sync.Mutex
-	peers   map[identity.NodeID]*attempt
-	open    map[identity.NodeID]*standing
-	wanted  map[identity.NodeID]time.Time // until when
-	circle  circle
-	looked  time.Time
-	came    time.Time // when somebody came last
-	stirred time.Time // when the first of them came who came one after another
-	told    bool      // of something since
-	hurried time.Time // until when
-	patchy  time.Time // since when not all of a wire reach each other, zero if they do
+	mu       sync.Mutex
+	peers    map[identity.NodeID]*attempt
+	open     map[identity.NodeID]*standing
+	wanted   map[identity.NodeID]time.Time // until when
+	circle   circle
+	looked   time.Time
+	came     time.Time // when somebody came last
+	stirred  time.Time // when the first of them came who came one after another
+	told     bool      // of something since
+	hurried  time.Time // until when
+	patchy   time.Time // since when not all of a wire reach each other, zero if they do
+	newcomer newcomer
 }
 
 // An attempt is when a neighbour is tried next, and what came of it so far.
@@ -85,7 +86,8 @@ type attempt struct {
 	addrs []string           // where it is dialled
 	stop  context.CancelFunc // ends the dial
 	cut   bool               // its link is ending in the middle of something
-	moved bool               // the dial was ended: it is found elsewhere
+	began time.Time          // the latest dial
+	again bool               // the dial was ended to be repeated at once
 	next  time.Time
 	pause time.Duration
 	rest  time.Time // before which news do not repeat a dial that timed out
@@ -94,6 +96,8 @@ type attempt struct {
 	failing time.Time // since when
 	brief   int       // links in a row that did not last
 	kept    time.Time // until when it is looked for where it was, though others are linked
+
+	hearing hearing
 }
 
 // atEarliestRetry reports whether, after a timeout, the next dial is already as early as news can make it.
@@ -111,6 +115,7 @@ func newDialer(self identity.NodeID, l Layers, near *Near, g Finder, gate *Gate,
 	}
 	d.begin()
 	l.expect(d.expects)
+	near.dialer.Store(d)
 	return d
 }
 
@@ -228,7 +233,7 @@ func (d *dialer) choose() (around, links []gossip.Neighbour) {
 	for _, nb := range d.circle.around {
 		around = append(around, nb)
 	}
-	for _, id := range append(d.wants(), d.first()...) {
+	for _, id := range slices.Concat(d.newcomer.toDial(), d.wants(), d.first()) {
 		if nb, ok := d.circle.around[id]; ok {
 			links = append(links, nb)
 		}
@@ -334,13 +339,15 @@ func (d *dialer) due(ctx context.Context, nb gossip.Neighbour, stray bool) (cont
 	defer d.mu.Unlock()
 	a := d.attempt(peer)
 	if a.busy && a.stray && !stray && len(nb.Addrs) > 0 && !slices.Contains(a.addrs, nb.Addrs[0]) {
-		a.moved = true
+		a.again, a.pause = true, retryFirst
 		a.stop()
 	}
 	if a.busy || time.Now().Before(a.next) {
 		return nil, false
 	}
 	a.busy, a.stray, a.addrs = true, stray, nb.Addrs
+	a.began = time.Now()
+	a.hearing.beforeDial = a.hearing.last
 	ctx, a.stop = context.WithCancel(ctx)
 	return ctx, true
 }
@@ -348,7 +355,7 @@ func (d *dialer) due(ctx context.Context, nb gossip.Neighbour, stray bool) (cont
 func (d *dialer) attempt(peer identity.NodeID) *attempt {
 	a := d.peers[peer]
 	if a == nil {
-		a = &attempt{pause: retryFirst}
+		a = &attempt{pause: retryFirst, hearing: newHearing()}
 		d.peers[peer] = a
 	}
 	return a
@@ -376,8 +383,8 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 	case err == nil:
 		a.pause, a.fails, a.rest = retryFirst, 0, time.Time{}
 		a.next = time.Now().Add(d.idle(class))
-	case a.moved:
-		a.pause, a.next = retryFirst, time.Time{}
+	case a.again:
+		a.next = time.Time{}
 		d.rouse()
 	default:
 		a.next = time.Now().Add(a.pause/2 + rand.N(a.pause))
@@ -393,6 +400,7 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 		if a.fails++; a.fails == 1 {
 			a.failing = time.Now()
 		}
+		a.hearing.dialFailed()
 		if took >= slowDial {
 			a.rest = time.Now().Add(min(took*time.Duration(a.fails-1), retryMost))
 			a.fails = max(a.fails, believed)
@@ -401,7 +409,7 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 			d.rouse() // somebody else is asked in its place
 		}
 	}
-	a.moved = false
+	a.again = false
 }
 
 // wakeUp tries all neighbours now: a way was opened.

@@ -46,6 +46,9 @@ type Near struct {
 	rates   string      // the file that keeps the rates of thin interfaces; may be empty
 	cloned  atomic.Bool // another machine has announced this node's ID
 
+	dialer      atomic.Pointer[dialer] // nil while the node is still joining
+	searchPause atomic.Int64           // a time.Duration; see announce.Config.Search
+
 	// The gossip keys have their own lock to avoid a deadlock. They are read while a network
 	// interface's lock is held, and gossip takes those locks while mu may be held.
 	keysMu sync.Mutex
@@ -135,9 +138,15 @@ func (n *Near) evictOldest() {
 	delete(n.found, oldest)
 }
 
-// announced records a node's LAN announcement, and passes it on to gossip.
+// announced records a node's LAN announcement, and passes it on to the probes, the dialer and gossip.
 func (n *Near) announced(f announce.Found) {
 	n.Found(f.Node, f.Mesh)
+	if ip := f.Mesh.Addr(); ip.Is4() { // an IPv6 announcement comes from a link-local address, which is not probed
+		n.radios.Met(ip)
+	}
+	if d := n.dialer.Load(); d != nil {
+		d.greet(f.Node)
+	}
 	if g := n.currentGossip(); g != nil && f.Gossip.Port() != 0 {
 		g.Sighted(f.Node, f.Gossip)
 	}
@@ -181,6 +190,21 @@ func (n *Near) memberCount() int {
 func (n *Near) member(id identity.NodeID) bool {
 	g := n.currentGossip()
 	return g != nil && g.Sees(id)
+}
+
+// inContact reports whether a node is a gossip member that has not failed to answer a dial. Gossip
+// alone would take minutes to notice that a member has left.
+func (n *Near) inContact(id identity.NodeID) bool {
+	d := n.dialer.Load()
+	return n.member(id) && (d == nil || !d.hasLost(id))
+}
+
+// lost lists the nodes that announcements call.
+func (n *Near) lost() []identity.NodeID {
+	if d := n.dialer.Load(); d != nil {
+		return d.lostLately()
+	}
+	return nil
 }
 
 func (n *Near) currentGossip() Gossip {

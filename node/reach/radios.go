@@ -89,6 +89,11 @@ func (n *Near) quietOn(name string) bool {
 	return n.anyInterface(func(s radio.Status) bool { return s.Name == name && s.Mode.Quiet() })
 }
 
+// thinOn reports whether the subnet of an interface, or a routed path through it, is thin.
+func (n *Near) thinOn(name string) bool {
+	return slices.ContainsFunc(n.radios.Status(), func(s radio.Status) bool { return s.Interface == name && s.Mode.Thin() })
+}
+
 // sparse reports whether links cross a thin channel.
 func (n *Near) sparse() bool {
 	return n.anyInterface(func(s radio.Status) bool { return s.Mode == radio.Sparse })

@@ -13,6 +13,8 @@
 //     get the new one slightly later would consider each other lost.
 //   - Only LAN links are permanent. An idle Wi-Fi or radio link closes, and is dialled again
 //     when there is new data, or after 5 (Wi-Fi) or 15 (radio) minutes.
+//   - A node that is heard is dialled at once, whatever its back-off (heard.go). While mail
+//     waits, announcements look for new neighbours more often (search.go).
 //   - A node without any link dials the peers in its book, two at a time. A node that missed a
 //     new secret cannot read gossip, and gets the secret over such a link.
 //   - On a broadcast channel nothing is dialled or gossiped, except for calls (live.go) and for
@@ -122,6 +124,8 @@ type Member struct {
 	Vouched func(identity.NodeID) bool
 	// ErasureTime expires the contacts of earlier runs, if Now may be provisional. It may be nil.
 	ErasureTime func() time.Time
+	// Mail makes LAN discovery faster while mail waits. It may be nil.
+	Mail Mail
 
 	// The remaining fields are needed only if Near.Measure was called.
 	Broadcast Broadcaster
@@ -180,6 +184,9 @@ func (r *Reach) Run(ctx context.Context) error {
 	g.Go(func() error { return r.dialer.run(ctx) })
 	g.Go(func() error { return r.contacts.run(ctx) })
 	g.Go(func() error { return r.followModes(ctx) })
+	if r.m.Mail != nil && r.d.Settings.Announces() {
+		g.Go(func() error { return r.d.Near.followMail(ctx, r.m.Mail) })
+	}
 	return g.Wait()
 }
 
@@ -239,7 +246,10 @@ func (r *Reach) Call() {
 }
 
 // FailingDials lists the neighbours that this node hears but cannot dial.
-func (r *Reach) FailingDials() []identity.NodeID { return r.dialer.failing() }
+func (r *Reach) FailingDials() []identity.NodeID { return r.dialer.failingInRange() }
+
+// Unreachable lists the gossip members that this node cannot dial, whether it hears them or not.
+func (r *Reach) Unreachable() []identity.NodeID { return r.dialer.failing() }
 
 // News triggers dialling of unlinked neighbours, because there is new data to send.
 func (r *Reach) News() { r.dialer.news() }

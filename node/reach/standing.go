@@ -42,6 +42,7 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 		a.fails = 0
 		a.pause = retryFirst
 		a.kept = time.Time{}
+		a.hearing = newHearing()
 	}
 	return func() {
 		d.mu.Lock()

@@ -1,0 +1,195 @@
+package reach
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"outrider/mesh/cla"
+	"outrider/mesh/gossip"
+	"outrider/mesh/identity"
+)
+
+const dialTimeout = 5 * time.Second
+
+// timeOut is a dial that nobody answers.
+func timeOut(ctx context.Context, _ identity.NodeID) error {
+	select {
+	case <-time.After(dialTimeout):
+	case <-ctx.Done():
+	}
+	return errNobody
+}
+
+// awaitDial returns when the next dial to a node has begun.
+func (r *world) awaitDial(id identity.NodeID) {
+	for before := len(r.dialled(id)); len(r.dialled(id)) == before; {
+		time.Sleep(lookSoon)
+	}
+}
+
+// dialsWithin returns the number of dials to a node from the start of do until a period after it.
+func (r *world) dialsWithin(period time.Duration, id identity.NodeID, do func()) int {
+	before := len(r.dialled(id))
+	do()
+	time.Sleep(period)
+	return len(r.dialled(id)) - before
+}
+
+// hearByGossip makes gossip report the time of the last call of the result as that of all neighbours' last packet.
+func (r *world) hearByGossip() (hear func()) {
+	var mu sync.Mutex
+	var last time.Time
+	r.dialer.members = func() []gossip.Neighbour {
+		all := r.members()
+		mu.Lock()
+		defer mu.Unlock()
+		for i := range all {
+			all[i].LastHeard = last
+		}
+		return all
+	}
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		last = time.Now()
+	}
+}
+
+func TestAnAnnouncementEndsTheBackoff(t *testing.T) {
+	for name, sinceDial := range map[string]time.Duration{"during a dial": dialTimeout / 2, "between dials": 2 * dialTimeout} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(time.Second, node(1))
+				w.answer = timeOut
+				w.during(t, func() {
+					time.Sleep(10 * time.Minute)
+					w.awaitDial(node(1))
+					time.Sleep(sinceDial)
+					if n := w.dialsWithin(2*lookSoon, node(1), func() { w.dialer.greet(node(1)) }); n != 1 {
+						t.Errorf("got %d dials right after the announcement, want 1", n)
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestAGossipPacketEndsTheBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(time.Second, node(1))
+		hear := w.hearByGossip()
+		w.during(t, func() {
+			time.Sleep(10 * time.Minute)
+			w.awaitDial(node(1))
+			time.Sleep(time.Second)
+			if n := w.dialsWithin(2*lookPause, node(1), hear); n != 1 {
+				t.Errorf("got %d dials after the packet, want 1", n)
+			}
+		})
+	})
+}
+
+func TestANodeThatIsHeardIsDialledWhoeverTheOverlayChooses(t *testing.T) {
+	for class, want := range map[cla.Class]int{cla.LAN: 1, cla.Radio: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var all []identity.NodeID
+			for i := range 100 {
+				all = append(all, madeUpNode(i))
+			}
+			w := newWorld(time.Hour, all...)
+			w.dialer.class = class
+			w.answer = func(context.Context, identity.NodeID) error { return nil }
+			w.during(t, func() {
+				time.Sleep(time.Minute)
+				others := slices.DeleteFunc(slices.Clone(all), func(id identity.NodeID) bool { return len(w.dialled(id)) > 0 })
+				for _, id := range others {
+					w.dialer.greet(id)
+				}
+				time.Sleep(2 * lookSoon)
+				dialled := slices.DeleteFunc(others, func(id identity.NodeID) bool { return len(w.dialled(id)) == 0 })
+				if len(dialled) != want {
+					t.Errorf("%v: dialled %d of the nodes that were heard together, want %d", class, len(dialled), want)
+				}
+			})
+		})
+	}
+}
+
+func TestANodeBehindAFirewallIsDialledSeldomAndReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(time.Second, node(1))
+		w.answer = timeOut
+		announce := func(minutes int) {
+			for range 60 * minutes {
+				w.dialer.greet(node(1))
+				time.Sleep(time.Second)
+			}
+		}
+		w.during(t, func() {
+			announce(10)
+			// In a minute: one early dial, and two after the shortest back-off of 30 s.
+			if n := w.dialsWithin(0, node(1), func() { announce(60) }); n > 3*60 {
+				t.Errorf("got %d dials in an hour, want at most 180", n)
+			}
+			if got := w.dialer.failingInRange(); !slices.Equal(got, []identity.NodeID{node(1)}) {
+				t.Errorf("failing in range = %v, want the node", got)
+			}
+		})
+	})
+}
+
+// In a column, gossip lists nodes that only others hear.
+func TestANodeOutOfRangeIsNotReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		packets int           // one a minute
+		since   time.Duration // the last of them
+		want    int
+	}{
+		"never heard": {0, 0, 0},
+		"one packet":  {1, 2 * time.Minute, 0},
+		"has left":    {10, patchyAfter, 0},
+		"a firewall":  {10, time.Minute, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(time.Second, node(1))
+				w.answer = timeOut
+				hear := w.hearByGossip()
+				w.during(t, func() {
+					time.Sleep(10 * time.Minute)
+					for range c.packets {
+						time.Sleep(time.Minute)
+						hear()
+					}
+					time.Sleep(c.since)
+					if got := w.dialer.failing(); len(got) != 1 {
+						t.Fatalf("unreachable = %v, want the node", got)
+					}
+					if got := w.dialer.failingInRange(); len(got) != c.want {
+						t.Errorf("%d nodes are reported, want %d", len(got), c.want)
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestAMemberWhoseDialFailsIsCalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(time.Second, node(1))
+		near := w.dialer.near
+		near.dialer.Store(w.dialer)
+		near.Follow(&members{all: w.members()})
+		if !near.inContact(node(1)) {
+			t.Error("a member is not in contact before any dial")
+		}
+		w.during(t, func() { w.awaitDial(node(1)) })
+		if contact, lost := near.inContact(node(1)), near.lost(); contact || !slices.Equal(lost, []identity.NodeID{node(1)}) {
+			t.Errorf("in contact = %v and lost = %v, want false and the node", contact, lost)
+		}
+	})
+}

@@ -1,0 +1,53 @@
+package reach
+
+import (
+	"context"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/node/internal/base/sleep"
+)
+
+const (
+	// The pauses between announcements while mail waits. The first leaves time to lose one, and
+	// still to deliver within three seconds of a contact. The second uses most of a vehicle's pass.
+	urgentSearchPause  = time.Second
+	routineSearchPause = 4 * time.Second
+	// mailSettleTime is how long after a change the waiting mail is looked at. Mail for a linked
+	// neighbour is confirmed by then.
+	mailSettleTime = 500 * time.Millisecond
+)
+
+// Mail tells which mail waits for a contact, as mesh.Shell does.
+type Mail interface {
+	Undelivered() (highest bundle.Precedence, waits bool)
+	HeldChanged() <-chan struct{} // closed at the next change
+}
+
+// followMail keeps the pause of LAN discovery's search in line with the waiting mail, until ctx ends.
+func (n *Near) followMail(ctx context.Context, mail Mail) error {
+	for {
+		changed := mail.HeldChanged()
+		pause := int64(searchPause(mail.Undelivered()))
+		before := n.searchPause.Swap(pause)
+		if before != pause {
+			n.changes.signal()
+		}
+		select {
+		case <-changed:
+			sleep.For(ctx, mailSettleTime)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func searchPause(highest bundle.Precedence, waits bool) time.Duration {
+	switch {
+	case !waits:
+		return 0
+	case highest >= bundle.Immediate:
+		return urgentSearchPause
+	}
+	return routineSearchPause
+}
