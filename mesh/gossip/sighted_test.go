@@ -1,8 +1,11 @@
 package gossip
 
 import (
+	"errors"
+	"io"
 	"net"
 	"net/netip"
+	"os"
 	"testing"
 	"time"
 
@@ -28,7 +31,10 @@ func TestASightedNodeDoesNotWaitForASilentOne(t *testing.T) {
 
 	post.Sighted(id(2), netip.MustParseAddrPort(passing.Addr()))
 	wait.Until(t, "the sighted node to be a member", func() bool { return post.knows(2) })
-	if post.stalls.Load() > 0 {
-		t.Error("the sighted node was joined only after the silent one had timed out")
+	if err := waiting.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(io.Discard, waiting); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the stream to the silent node has ended (%v), want it still open after the join", err)
 	}
 }

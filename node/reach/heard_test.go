@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -191,5 +192,27 @@ func TestAMemberWhoseDialFailsIsCalled(t *testing.T) {
 		if contact, lost := near.inContact(node(1)), near.lost(); contact || !slices.Equal(lost, []identity.NodeID{node(1)}) {
 			t.Errorf("in contact = %v and lost = %v, want false and the node", contact, lost)
 		}
+	})
+}
+
+func TestBlindDialsMakeRoomForANodeThatIsHeard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		absent, heard := node(1), node(2)
+		w := newWorld(time.Second, absent)
+		var running atomic.Int32
+		w.answer = func(ctx context.Context, peer identity.NodeID) error {
+			running.Add(1)
+			defer running.Add(-1)
+			return timeOut(ctx, peer)
+		}
+		w.during(t, func() {
+			time.Sleep(10 * time.Minute)
+			w.awaitDial(absent)
+			w.dialer.greet(heard)
+			synctest.Wait()
+			if n := running.Load(); n != 0 {
+				t.Errorf("%d dials to the absent node go on, want 0", n)
+			}
+		})
 	})
 }
