@@ -9,7 +9,12 @@ import (
 // whether there is any: this node's own unconfirmed messages and files, and the FLASH that it
 // carries for others. Other relayed bundles do not count, because only their origin knows whether
 // anybody will confirm them. It scans the index; see HeldChanged for when to ask again.
+//
+// Under the opsec preset it reports no mail, because a search for contacts shows on the air.
 func (s *Shell) Undelivered() (highest bundle.Precedence, waits bool) {
+	if s.cfg.Opsec {
+		return highest, false
+	}
 	s.look(func(m *Machine, _ Time) {
 		for slot, e := range m.idx.All() {
 			if awaitsContact(m.idx, slot, e) {

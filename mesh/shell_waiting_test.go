@@ -48,3 +48,14 @@ func TestUndeliveredIsOwnMailAndRelayedFlash(t *testing.T) {
 		check("its confirmation", bundle.Routine.String(), "nothing")
 	})
 }
+
+func TestOpsecHidesUndeliveredMail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 1, meshtest.NewStore(1), func(c *mesh.ShellConfig) { c.Opsec = true })
+		flash, _ := makeBundle(t, tagOf(9), 1, 100, bundle.Flash)
+		submit(t, n, flash)
+		if highest, waits := n.Undelivered(); waits {
+			t.Errorf("%v is undelivered, want nothing", highest)
+		}
+	})
+}
