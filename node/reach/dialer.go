@@ -384,7 +384,7 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 		a.pause, a.fails, a.rest = retryFirst, 0, time.Time{}
 		a.next = time.Now().Add(d.idle(class))
 	case a.again:
-		a.next = time.Time{}
+		a.next = time.Now()
 		d.rouse()
 	default:
 		a.next = time.Now().Add(a.pause/2 + rand.N(a.pause))

@@ -127,10 +127,11 @@ func (d *dialer) heardByGossip(nb gossip.Neighbour) {
 }
 
 // endBackoff makes the next dial due, if the last one has failed. The pause after an idle link has
-// closed stays, and so does the length of the next back-off.
+// closed stays, and so do the length of the next back-off and the overlay's doubt, which
+// isUnreliable counts from a.next.
 func (a *attempt) endBackoff() {
 	if a.fails > 0 {
-		a.next, a.rest = time.Time{}, time.Time{}
+		a.next, a.rest = time.Now(), time.Time{}
 	}
 }
 

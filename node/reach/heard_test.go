@@ -216,3 +216,26 @@ func TestBlindDialsMakeRoomForANodeThatIsHeard(t *testing.T) {
 		})
 	})
 }
+
+func TestHearingANodeDoesNotMakeItReliable(t *testing.T) {
+	for name, sinceDial := range map[string]time.Duration{"during a dial": dialTimeout / 2, "between dials": 2 * dialTimeout} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(time.Second, node(1))
+				w.answer = timeOut
+				w.during(t, func() {
+					time.Sleep(10 * time.Minute)
+					w.awaitDial(node(1))
+					time.Sleep(sinceDial)
+					w.dialer.greet(node(1))
+					time.Sleep(2 * lookSoon)
+					w.dialer.mu.Lock()
+					defer w.dialer.mu.Unlock()
+					if !w.dialer.isUnreliable(node(1)) {
+						t.Error("the overlay relies on a node whose dials all failed, want it in doubt")
+					}
+				})
+			})
+		})
+	}
+}
