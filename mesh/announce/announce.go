@@ -262,7 +262,7 @@ func (a *Announcer) announceIfDue(now time.Time) time.Duration {
 	for _, due := range a.talk.dueAnswers(now) {
 		a.send(a.hasAirtime, func() ([]byte, error) { return a.talk.answerPacket(now, due) })
 	}
-	if a.c.Search != nil && a.search.due(now, a.c.Search()) {
+	if a.c.Search != nil && a.search.due(now, a.c.Search(), a.talk.turn) {
 		a.sendSearch(now)
 	}
 	return earliest(a.talk.next, a.talk.answers.due, a.search.next).Sub(now)

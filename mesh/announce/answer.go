@@ -18,8 +18,8 @@ const (
 	// answerBurst is how many announcements of one node in a row are answered, against loss. After
 	// that it gets one answer in each Config.Pace.
 	answerBurst = 4
-	// An answer waits for a random time of up to answerSlot for each node of the group, and at most
-	// maxAnswerWait. The others then hear the first answer before they send theirs.
+	// An answer or a first search waits for a random time of up to answerSlot for each node of the
+	// group, and at most maxAnswerWait. The others then hear the first before they send theirs.
 	answerSlot    = 20 * time.Millisecond
 	maxAnswerWait = 500 * time.Millisecond
 	// The answers to all nodes together are limited too, because a holder of a secret can invent nodes.
@@ -66,8 +66,18 @@ func (t *talker) planAnswer(now time.Time, to identity.NodeID) {
 	}
 	a.to[to] = true
 	if a.due.IsZero() {
-		a.due = now.Add(rand.N(min(answerSlot*time.Duration(1+t.around()), maxAnswerWait)))
+		a.due = now.Add(t.turn())
 	}
+}
+
+// turn draws the wait before a packet that the neighbours have the same reason to send. Nodes that
+// are only heard count too, because nobody is in contact yet when all start together.
+func (t *talker) turn() time.Duration {
+	others := max(t.around(), len(t.heard))
+	if others == 0 {
+		return 0
+	}
+	return rand.N(min(answerSlot*time.Duration(1+others), maxAnswerWait))
 }
 
 // overhear drops the planned answers that a node of this group has given.

@@ -321,11 +321,59 @@ func TestALargeGroupSharesItsSearch(t *testing.T) {
 func TestNeighboursOnAnotherInterfaceDoNotCoverASearch(t *testing.T) {
 	var s searcher
 	now := start()
-	s.due(now, time.Second)
+	s.due(now, time.Second, func() time.Duration { return 0 })
 	for i := range enoughSearchers {
 		s.overhear(now, "eth0", identity.NodeID{byte(i)})
 	}
 	if lan, radio := s.covered("eth0"), s.covered("radio0"); !lan || radio {
 		t.Errorf("covered: the LAN %v and the radio %v, want true and false", lan, radio)
+	}
+}
+
+func TestAGroupThatGetsTheSameMailDoesNotSearchAtOnce(t *testing.T) {
+	const size = 50
+	now, moments := start(), map[time.Time]bool{}
+	for range size {
+		c := Config{
+			Pace: never, Keys: func() [][]byte { return [][]byte{secret(1)} },
+			Around: func() int { return size - 1 }, Search: func() time.Duration { return time.Second },
+		}
+		a := &Announcer{c: c, talk: newTalker(c)}
+		a.talk.next = now.Add(never)
+		a.announceIfDue(now)
+		if wait := a.search.next.Sub(now); wait > maxAnswerWait {
+			t.Fatalf("the next search is in %v, want the first within %v", wait, maxAnswerWait)
+		}
+		moments[a.search.next] = true
+	}
+	if len(moments) < size/2 {
+		t.Errorf("%d nodes begin to search at %d moments, want at least %d", size, len(moments), size/2)
+	}
+}
+
+// asking returns a current announcement of a made-up node.
+func asking(t *testing.T, node int, now time.Time) []byte {
+	t.Helper()
+	packet, err := seal(secret(1), announcement{node: identity.NodeID{7, byte(node >> 8), byte(node)}, mesh: 7411, date: dateOf(now)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return packet
+}
+
+func TestAnAnswerWaitsLongerAmongManyStrangers(t *testing.T) {
+	const strangers = 30
+	var longest time.Duration
+	for range 20 {
+		p := &party{now: start()}
+		g := p.add(1, secret(1))
+		for i := range strangers {
+			p.play(asking(t, i, p.now.Add(-time.Hour)), nil) // heard, but not answered
+		}
+		p.play(asking(t, strangers, p.now), nil)
+		longest = max(longest, g.answers.due.Sub(p.now))
+	}
+	if longest < maxAnswerWait/4 || longest > maxAnswerWait {
+		t.Errorf("the longest wait is %v, want %v to %v", longest, maxAnswerWait/4, maxAnswerWait)
 	}
 }

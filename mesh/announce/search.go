@@ -26,15 +26,19 @@ type neighbourOn struct {
 }
 
 // due reports whether it is time to search and, if so, schedules the next search. The pause is
-// that of Config.Search. A search that begins or speeds up is due at once.
-func (s *searcher) due(now time.Time, pause time.Duration) bool {
+// that of Config.Search. A search that begins or speeds up is due after the wait that turn draws,
+// because one flooded message starts the searches of a whole group.
+func (s *searcher) due(now time.Time, pause time.Duration, turn func() time.Duration) bool {
 	sooner := s.pause == 0 || pause < s.pause
 	s.pause = pause
 	if pause == 0 {
 		s.next, s.heard = time.Time{}, nil
 		return false
 	}
-	if !sooner && now.Before(s.next) {
+	if sooner {
+		s.next = now.Add(turn())
+	}
+	if now.Before(s.next) {
 		return false
 	}
 	s.next = now.Add(pause*3/4 + rand.N(pause/2)) // nodes that got the same message drift apart
