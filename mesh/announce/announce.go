@@ -36,7 +36,7 @@
 //
 //   - Regular ones follow Config.Pace.
 //   - An answer echoes an announcement at once, if its date is within 30 s of the node's clock and one
-//     of the two nodes lacks contact with the other. The first answer of a group serves for all.
+//     of the two nodes lacks contact with the other. The first answer serves for all who hear it.
 //   - Searches are additional announcements at the pace of Config.Search. A node leaves its search out
 //     while three of its neighbours search the same interface.
 //

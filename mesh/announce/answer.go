@@ -80,11 +80,9 @@ func (t *talker) turn() time.Duration {
 	return rand.N(min(answerSlot*time.Duration(1+others), maxAnswerWait))
 }
 
-// overhear drops the planned answers that a node of this group has given.
+// overhear drops the planned answers that another node has given. That node need not be in contact
+// with this one: it is in range, so the two meet by their own announcements.
 func (t *talker) overhear(said announcement) {
-	if len(t.answers.to) == 0 || !t.known(said.node) {
-		return
-	}
 	maps.DeleteFunc(t.answers.to, func(id identity.NodeID, _ bool) bool {
 		return slices.Contains(said.echoes[:], t.heard[id].number)
 	})

@@ -377,3 +377,27 @@ func TestAnAnswerWaitsLongerAmongManyStrangers(t *testing.T) {
 		t.Errorf("the longest wait is %v, want %v to %v", longest, maxAnswerWait/4, maxAnswerWait)
 	}
 }
+
+func TestStrangersThatStartTogetherShareTheirAnswers(t *testing.T) {
+	onLAN(t, func(t *testing.T, l *lan) {
+		const size = 40
+		for range size {
+			h := l.group(1, never)[0]
+			l.change(func() { h.place = 0 })
+		}
+		time.Sleep(3 * time.Second)
+		asks, answers := 0, 0
+		for _, h := range l.hosts {
+			for _, packet := range locked(l, func() [][]byte { return h.sent }) {
+				if said, _, _ := open([][]byte{secret(1)}, packet); said.date == 0 {
+					answers++
+				} else {
+					asks++
+				}
+			}
+		}
+		if answers == 0 || answers > asks {
+			t.Errorf("%d announcements got %d answers, want some, and at most one each", asks, answers)
+		}
+	})
+}
