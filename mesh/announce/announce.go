@@ -37,6 +37,7 @@
 //   - Regular ones follow Config.Pace.
 //   - An answer echoes an announcement at once, if its date is within 30 s of the node's clock and one
 //     of the two nodes lacks contact with the other. The first answer serves for all who hear it.
+//     It goes to the interface of the sender's address, or to all if the address does not tell.
 //   - Searches are additional announcements at the pace of Config.Search. A node leaves its search out
 //     while three of its neighbours search the same interface.
 //
@@ -260,7 +261,8 @@ func (a *Announcer) announceIfDue(now time.Time) time.Duration {
 		a.send(func(string) bool { return true }, func() ([]byte, error) { return a.talk.nextPacket(now, key) })
 	}
 	for _, due := range a.talk.dueAnswers(now) {
-		a.send(a.hasAirtime, func() ([]byte, error) { return a.talk.answerPacket(now, due) })
+		asked := func(iface string) bool { return (due.iface == "" || due.iface == iface) && a.hasAirtime(iface) }
+		a.send(asked, func() ([]byte, error) { return a.talk.answerPacket(now, due) })
 	}
 	if a.c.Search != nil && a.search.due(now, a.c.Search(), a.talk.turn) {
 		a.sendSearch(now)
@@ -362,9 +364,10 @@ func (a *Announcer) hear(w *groupSocket, from netip.Addr, packet []byte) (s sigh
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now, planned := time.Now(), a.talk.answers.due
-	s, present = a.talk.hear(now, packet)
+	iface := w.interfaceOf(from)
+	s, present = a.talk.hear(now, iface, packet)
 	if s.asks && a.c.Known(s.node) {
-		a.search.overhear(now, w.interfaceOf(from), s.node)
+		a.search.overhear(now, iface, s.node)
 	}
 	if a.talk.answers.due.After(planned) {
 		select {

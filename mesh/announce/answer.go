@@ -25,21 +25,28 @@ const (
 	// The answers to all nodes together are limited too, because a holder of a secret can invent nodes.
 	allAnswersEvery = time.Second
 	allAnswersBurst = 2 * answerBurst
+	// maxAnswered is how many nodes may have used answers lately before further nodes get none.
+	maxAnswered = 1024
 )
 
-// answers holds the answers that a talker has planned.
+// answers holds the answers that a talker has planned, and their rate limits.
 type answers struct {
-	to    map[identity.NodeID]bool // at most one for each packet heard since the last were sent
-	due   time.Time                // zero if none is planned
-	limit *rate.Limiter
+	to       map[neighbourOn]lastHeard // at most one for each packet heard since the last were sent
+	due      time.Time                 // zero if none is planned
+	limit    *rate.Limiter
+	answered map[identity.NodeID]*rate.Limiter // of the answers to each node, whoever gave them
 }
 
 func newAnswers() answers {
-	return answers{to: map[identity.NodeID]bool{}, limit: rate.NewLimiter(rate.Every(allAnswersEvery), allAnswersBurst)}
+	return answers{
+		to: map[neighbourOn]lastHeard{}, answered: map[identity.NodeID]*rate.Limiter{},
+		limit: rate.NewLimiter(rate.Every(allAnswersEvery), allAnswersBurst),
+	}
 }
 
-// An answer is the content of one packet.
+// An answer is the content of one packet, and where it goes.
 type answer struct {
+	iface  string // empty for all interfaces; see groupSocket.interfaceOf
 	key    []byte
 	echoes [maxEchoes]number
 }
@@ -59,12 +66,32 @@ func (t *talker) needsAnswer(said announcement, present bool) bool {
 	return !present // otherwise this node has found the sender, and dials
 }
 
-func (t *talker) planAnswer(now time.Time, to identity.NodeID) {
+// mayAnswer reports whether a node's rate limit allows another answer.
+func (a *answers) mayAnswer(now time.Time, id identity.NodeID) bool {
+	if limit := a.answered[id]; limit != nil {
+		return limit.TokensAt(now) >= 1
+	}
+	if len(a.answered) >= maxAnswered {
+		maps.DeleteFunc(a.answered, func(_ identity.NodeID, l *rate.Limiter) bool { return l.TokensAt(now) >= answerBurst })
+	}
+	return len(a.answered) < maxAnswered
+}
+
+// countAnswer charges a node for an answer that it has got.
+func (t *talker) countAnswer(now time.Time, id identity.NodeID) {
 	a := &t.answers
-	if a.to[to] || !t.heard[to].answers.AllowN(now, 1) {
+	if a.answered[id] == nil {
+		a.answered[id] = rate.NewLimiter(rate.Every(t.pace), answerBurst)
+	}
+	a.answered[id].AllowN(now, 1)
+}
+
+func (t *talker) planAnswer(now time.Time, to neighbourOn, asked lastHeard) {
+	a := &t.answers
+	if !a.mayAnswer(now, to.node) {
 		return
 	}
-	a.to[to] = true
+	a.to[to] = asked
 	if a.due.IsZero() {
 		a.due = now.Add(t.turn())
 	}
@@ -82,33 +109,43 @@ func (t *talker) turn() time.Duration {
 
 // overhear drops the planned answers that another node has given. That node need not be in contact
 // with this one: it is in range, so the two meet by their own announcements.
-func (t *talker) overhear(said announcement) {
-	maps.DeleteFunc(t.answers.to, func(id identity.NodeID, _ bool) bool {
-		return slices.Contains(said.echoes[:], t.heard[id].number)
-	})
+func (t *talker) overhear(now time.Time, said announcement) {
+	for to, asked := range t.answers.to {
+		if slices.Contains(said.echoes[:], asked.number) {
+			delete(t.answers.to, to)
+			t.countAnswer(now, to.node)
+		}
+	}
 }
 
-// dueAnswers returns the answers to send now. Nodes that use the same key share a packet.
+// dueAnswers returns the answers to send now. Nodes with the same interface and key share packets.
+// Those beyond the limit of all answers are dropped, at no cost to the nodes that asked.
 func (t *talker) dueAnswers(now time.Time) (due []answer) {
 	a := &t.answers
 	if a.due.IsZero() || now.Before(a.due) {
 		return nil
 	}
-	byKey := map[string][]number{}
-	for id := range a.to {
-		if h, ok := t.heard[id]; ok {
-			byKey[string(h.key)] = append(byKey[string(h.key)], h.number)
+	type audience struct{ iface, key string }
+	waiting := map[audience][]neighbourOn{}
+	for to, asked := range a.to {
+		shared := audience{to.iface, string(asked.key)}
+		waiting[shared] = append(waiting[shared], to)
+	}
+	for shared, all := range waiting {
+		for batch := range slices.Chunk(all, maxEchoes) {
+			if !a.limit.AllowN(now, 1) {
+				break
+			}
+			one := answer{iface: shared.iface, key: []byte(shared.key)}
+			for i, to := range batch {
+				one.echoes[i] = a.to[to].number
+				t.countAnswer(now, to.node)
+			}
+			due = append(due, one)
 		}
 	}
 	clear(a.to)
 	a.due = time.Time{}
-	for key, numbers := range byKey {
-		if a.limit.AllowN(now, 1) {
-			one := answer{key: []byte(key)}
-			copy(one.echoes[:], numbers)
-			due = append(due, one)
-		}
-	}
 	return due
 }
 

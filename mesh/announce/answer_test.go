@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -400,4 +402,65 @@ func TestStrangersThatStartTogetherShareTheirAnswers(t *testing.T) {
 			t.Errorf("%d announcements got %d answers, want some, and at most one each", asks, answers)
 		}
 	})
+}
+
+func TestACrowdDoesNotRenewTheAnswersOfANode(t *testing.T) {
+	p := &party{now: start()}
+	g := p.add(1, secret(1))
+	answers := 0
+	for range 2 * answerBurst { // within one pace
+		p.play(asking(t, 0, p.now), nil)
+		p.now = p.now.Add(maxAnswerWait)
+		answers += len(g.dueAnswers(p.now))
+		for i := range maxHeard {
+			p.play(asking(t, 1+i, p.now.Add(-time.Hour)), nil)
+		}
+	}
+	if answers != answerBurst {
+		t.Errorf("got %d answers, want %d", answers, answerBurst)
+	}
+}
+
+func TestAllNodesThatAskTogetherAreAnswered(t *testing.T) {
+	p := &party{now: start()}
+	g := p.add(1, secret(1))
+	waiting := map[number]bool{}
+	for i := range 2*maxEchoes + 1 {
+		packet := asking(t, i, p.now)
+		waiting[numberOf(packet)] = true
+		p.play(packet, nil)
+	}
+	for _, a := range g.dueAnswers(p.now.Add(maxAnswerWait)) {
+		for _, n := range a.echoes {
+			delete(waiting, n)
+		}
+	}
+	if len(waiting) != 0 {
+		t.Errorf("%d nodes got no answer, want 0", len(waiting))
+	}
+}
+
+func TestAnAnswerGoesOnlyToTheInterfaceThatAsked(t *testing.T) {
+	for from, want := range map[string][]int{"192.0.2.9": {1}, "198.51.100.9": {2}, "203.0.113.9": {1, 2}} {
+		var got []int
+		w := &groupSocket{
+			group: group4,
+			write: func(_ []byte, index int, _ net.Addr) error { got = append(got, index); return nil },
+			on: []here.Addr{
+				{IP: netip.MustParseAddr("192.0.2.1"), Bits: 24, Iface: "eth0", Index: 1},
+				{IP: netip.MustParseAddr("198.51.100.1"), Bits: 24, Iface: "wlan0", Index: 2},
+			},
+		}
+		c := Config{
+			Pace: never, Keys: func() [][]byte { return [][]byte{secret(1)} },
+			Known: func(identity.NodeID) bool { return false }, Around: func() int { return 1 },
+		}
+		a := &Announcer{c: c, talk: newTalker(c), sockets: []*groupSocket{w}}
+		a.talk.next = time.Now().Add(never)
+		a.hear(w, netip.MustParseAddr(from), asking(t, 0, time.Now()))
+		a.announceIfDue(time.Now().Add(maxAnswerWait))
+		if !slices.Equal(got, want) {
+			t.Errorf("%s is answered on the interfaces %v, want %v", from, got, want)
+		}
+	}
 }

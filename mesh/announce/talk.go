@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"outrider/mesh/identity"
 )
 
@@ -67,8 +65,6 @@ type lastHeard struct {
 	number number
 	key    []byte
 	at     time.Time
-
-	answers *rate.Limiter // of the answers to this node
 }
 
 // A sighting is the sender of an announcement.
@@ -185,33 +181,30 @@ func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 
 // hear processes a received packet. The sender is present only if the packet echoes a recent
 // number of this node, which a replay cannot. If this node's own ID is present, a clone is running.
-func (t *talker) hear(now time.Time, packet []byte) (s sighting, present bool) {
+func (t *talker) hear(now time.Time, iface string, packet []byte) (s sighting, present bool) {
 	keys := t.keys()
 	said, key, ok := open(keys, packet)
 	own := func(s sent) bool { return s.number == numberOf(packet) }
 	if !ok || slices.ContainsFunc(t.sent, own) || t.isReplay(numberOf(packet)) {
 		return s, false
 	}
-	t.remember(said.node, lastHeard{number: numberOf(packet), key: keys[key], at: now})
+	latest := lastHeard{number: numberOf(packet), key: keys[key], at: now}
+	t.remember(said.node, latest)
 	present = t.echoesOwn(now, said.echoes)
 	asks := said.node != t.self && t.isCurrent(now, said.date)
 	if asks && t.needsAnswer(said, present) {
-		t.planAnswer(now, said.node)
+		t.planAnswer(now, neighbourOn{iface, said.node}, latest)
 	}
-	t.overhear(said)
+	t.overhear(now, said)
 	return sighting{said.node, said.mesh, said.gossip, asks}, present
 }
 
 // remember records a node's latest announcement. If the table is full, the oldest entry makes room.
 func (t *talker) remember(id identity.NodeID, h lastHeard) {
-	before, there := t.heard[id]
+	_, there := t.heard[id]
 	if !there && len(t.heard) >= maxHeard {
 		oldestFirst := func(a, b identity.NodeID) int { return t.heard[a].at.Compare(t.heard[b].at) }
 		delete(t.heard, slices.MinFunc(slices.Collect(maps.Keys(t.heard)), oldestFirst))
-	}
-	h.answers = before.answers
-	if !there {
-		h.answers = rate.NewLimiter(rate.Every(t.pace), answerBurst)
 	}
 	t.heard[id] = h
 }

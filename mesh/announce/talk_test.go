@@ -61,7 +61,7 @@ func (p *party) run(t *testing.T, d time.Duration) {
 
 func (p *party) play(packet []byte, by *guest) {
 	for _, g := range p.nodes {
-		if s, ok := g.hear(p.now, packet); g != by && ok && g.found[s.node].IsZero() {
+		if s, ok := g.hear(p.now, "", packet); g != by && ok && g.found[s.node].IsZero() {
 			g.found[s.node] = p.now
 		}
 	}
@@ -252,7 +252,7 @@ func FuzzHear(f *testing.F) {
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		p := &party{now: start()}
 		g := p.add(1, secret(1))
-		if _, ok := g.hear(p.now, packet); ok {
+		if _, ok := g.hear(p.now, "", packet); ok {
 			t.Fatal("who has not heard us is believed")
 		}
 		if got, _, ok := open([][]byte{secret(1)}, packet); ok && got.node != (identity.NodeID{7}) {
