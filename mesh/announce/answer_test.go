@@ -464,3 +464,35 @@ func TestAnAnswerGoesOnlyToTheInterfaceThatAsked(t *testing.T) {
 		}
 	}
 }
+
+func TestARecordingThatTheCacheHasForgottenFindsNobody(t *testing.T) {
+	p := &party{now: start()}
+	g := p.add(1, secret(1))
+	peer := identity.NodeID{2, 1}
+	exchange := func() []byte {
+		p.now = p.now.Add(time.Second)
+		own, err := g.nextPacket(p.now, secret(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		echo, err := seal(secret(1), announcement{node: peer, mesh: 7411, echoes: [maxEchoes]number{numberOf(own)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.play(echo, nil)
+		if g.found[peer].IsZero() {
+			t.Fatal("a new echo finds nobody, want its sender")
+		}
+		clear(g.found)
+		return echo
+	}
+	recording := exchange()
+	for range maxPast {
+		p.play(asking(t, 0, p.now), nil)
+	}
+	p.play(recording, nil)
+	if len(g.found) != 0 {
+		t.Errorf("the recording finds %d nodes, want 0", len(g.found))
+	}
+	exchange()
+}

@@ -46,16 +46,19 @@ type talker struct {
 	step     int           // announcements since the last restart; indexes fastPauses
 	alone    bool          // no peer was known at the last count
 
-	sent   []sent // this node's recent announcements
+	sent   []stamped // this node's recent announcements
 	heard  map[identity.NodeID]lastHeard
 	past   map[number]struct{} // numbers of received packets
-	oldest []number            // the keys of past, oldest first
+	oldest []stamped           // the keys of past, oldest first
 	older  bool                // alternates; true when an older key may be used
+
+	forgotten time.Time // when the newest packet arrived that past no longer holds
 
 	answers answers
 }
 
-type sent struct {
+// A stamped is the number of a packet, with the time at which it was sent or received.
+type stamped struct {
 	number number
 	at     time.Time
 }
@@ -129,7 +132,7 @@ func (t *talker) seal(now time.Time, key []byte, echoes [maxEchoes]number, date 
 	if err != nil {
 		return nil, err
 	}
-	t.sent = append(t.sent, sent{numberOf(packet), now})
+	t.sent = append(t.sent, stamped{numberOf(packet), now})
 	if len(t.sent) > maxSent {
 		t.sent = slices.Delete(t.sent, 0, len(t.sent)-maxSent)
 	}
@@ -184,8 +187,8 @@ func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 func (t *talker) hear(now time.Time, iface string, packet []byte) (s sighting, present bool) {
 	keys := t.keys()
 	said, key, ok := open(keys, packet)
-	own := func(s sent) bool { return s.number == numberOf(packet) }
-	if !ok || slices.ContainsFunc(t.sent, own) || t.isReplay(numberOf(packet)) {
+	own := func(s stamped) bool { return s.number == numberOf(packet) }
+	if !ok || slices.ContainsFunc(t.sent, own) || t.isReplay(now, numberOf(packet)) {
 		return s, false
 	}
 	latest := lastHeard{number: numberOf(packet), key: keys[key], at: now}
@@ -209,25 +212,27 @@ func (t *talker) remember(id identity.NodeID, h lastHeard) {
 	t.heard[id] = h
 }
 
-// echoesOwn reports whether one of the echoes is a recent number of this node.
+// echoesOwn reports whether one of the echoes is a recent number of this node. A number is too old
+// once a packet that may have echoed it is forgotten, because a replay of that would go unnoticed.
 func (t *talker) echoesOwn(now time.Time, echoes [maxEchoes]number) bool {
-	return slices.ContainsFunc(t.sent, func(s sent) bool {
-		return now.Sub(s.at) < numberLife && slices.Contains(echoes[:], s.number)
+	return slices.ContainsFunc(t.sent, func(s stamped) bool {
+		return now.Sub(s.at) < numberLife && s.at.After(t.forgotten) && slices.Contains(echoes[:], s.number)
 	})
 }
 
 // isReplay records a packet's number and reports whether it was seen before. Only authenticated
 // packets get here, so outsiders cannot flush the record.
-func (t *talker) isReplay(n number) bool {
+func (t *talker) isReplay(now time.Time, n number) bool {
 	if _, ok := t.past[n]; ok {
 		return true
 	}
 	if len(t.oldest) >= maxPast {
-		delete(t.past, t.oldest[0])
+		delete(t.past, t.oldest[0].number)
+		t.forgotten = t.oldest[0].at
 		t.oldest = t.oldest[1:]
 	}
 	t.past[n] = struct{}{}
-	t.oldest = append(t.oldest, n)
+	t.oldest = append(t.oldest, stamped{n, now})
 	return false
 }
 
