@@ -184,7 +184,7 @@ func (r *Reach) Run(ctx context.Context) error {
 	g.Go(func() error { return r.dialer.run(ctx) })
 	g.Go(func() error { return r.contacts.run(ctx) })
 	g.Go(func() error { return r.followModes(ctx) })
-	if r.m.Mail != nil && r.d.Settings.Announces() {
+	if r.m.Mail != nil && searches(r.d.Settings) {
 		g.Go(func() error { return r.d.Near.followMail(ctx, r.m.Mail) })
 	}
 	return g.Wait()

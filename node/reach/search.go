@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/node/config"
 	"outrider/node/internal/base/sleep"
 )
 
@@ -23,6 +24,10 @@ type Mail interface {
 	Undelivered() (highest bundle.Precedence, waits bool)
 	HeldChanged() <-chan struct{} // closed at the next change
 }
+
+// searches reports whether a node announces itself more often while mail waits. With broadcast off
+// nothing is measured, so the search could not be kept off a slow radio.
+func searches(c config.Config) bool { return c.Announces() && c.Mesh.Broadcast != config.BroadcastOff }
 
 // followMail keeps the pause of LAN discovery's search in line with the waiting mail, until ctx ends.
 func (n *Near) followMail(ctx context.Context, mail Mail) error {
