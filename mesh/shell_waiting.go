@@ -1,6 +1,8 @@
 package mesh
 
 import (
+	"time"
+
 	"outrider/mesh/bundle"
 	"outrider/mesh/internal/index"
 )
@@ -8,17 +10,21 @@ import (
 // Undelivered returns the highest precedence of the mail that a new contact might deliver, and
 // whether there is any: this node's own unconfirmed messages and files, and the FLASH that it
 // carries for others. Other relayed bundles do not count, because only their origin knows whether
-// anybody will confirm them. It scans the index; see HeldChanged for when to ask again.
+// anybody will confirm them. Nor does mail older than maxAge. It scans the index; see HeldChanged
+// for when to ask again.
 //
 // Under the opsec preset it reports no mail, because a search for contacts shows on the air.
-func (s *Shell) Undelivered() (highest bundle.Precedence, waits bool) {
+func (s *Shell) Undelivered(maxAge time.Duration) (highest bundle.Precedence, waits bool) {
 	if s.cfg.Opsec {
 		return highest, false
 	}
-	s.look(func(m *Machine, _ Time) {
+	s.look(func(m *Machine, now Time) {
 		for slot, e := range m.idx.All() {
-			if awaitsContact(m.idx, slot, e) {
+			if awaitsContact(m.idx, slot, e) && time.Duration(e.Age(now))*time.Second <= maxAge {
 				highest, waits = max(highest, e.Served()), true
+			}
+			if highest == bundle.Flash {
+				return
 			}
 		}
 	})

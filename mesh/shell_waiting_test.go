@@ -20,7 +20,7 @@ func TestUndeliveredIsOwnMailAndRelayedFlash(t *testing.T) {
 			time.Sleep(time.Minute) // virtual time, in which the two exchange everything
 			for n, want := range map[*testNode]string{origin: wantOrigin, relay: wantRelay} {
 				got := "nothing"
-				if highest, waits := n.Undelivered(); waits {
+				if highest, waits := n.Undelivered(time.Hour); waits {
 					got = highest.String()
 				}
 				if got != want {
@@ -54,8 +54,22 @@ func TestOpsecHidesUndeliveredMail(t *testing.T) {
 		n := startNode(t, 1, meshtest.NewStore(1), func(c *mesh.ShellConfig) { c.Opsec = true })
 		flash, _ := makeBundle(t, tagOf(9), 1, 100, bundle.Flash)
 		submit(t, n, flash)
-		if highest, waits := n.Undelivered(); waits {
+		if highest, waits := n.Undelivered(time.Hour); waits {
 			t.Errorf("%v is undelivered, want nothing", highest)
+		}
+	})
+}
+
+func TestOldMailIsNotUndelivered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 1, meshtest.NewStore(1), nil)
+		flash, _ := makeBundle(t, tagOf(9), 1, 100, bundle.Flash)
+		submit(t, n, flash)
+		time.Sleep(10 * time.Minute)
+		for maxAge, want := range map[time.Duration]bool{9 * time.Minute: false, 11 * time.Minute: true} {
+			if _, waits := n.Undelivered(maxAge); waits != want {
+				t.Errorf("up to an age of %v, mail of 10 minutes waits = %v, want %v", maxAge, waits, want)
+			}
 		}
 	})
 }

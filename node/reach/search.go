@@ -17,11 +17,16 @@ const (
 	// mailSettleTime is how long after a change the waiting mail is looked at. Mail for a linked
 	// neighbour is confirmed by then.
 	mailSettleTime = 500 * time.Millisecond
+	// maxSearchAge is the age up to which mail is a reason to search. A recipient who is away for
+	// longer would otherwise keep all carriers of a FLASH searching for its whole lifetime.
+	maxSearchAge = 24 * time.Hour
+	// mailAgeCheck is the interval at which a node that searches looks whether its mail has become too old.
+	mailAgeCheck = 10 * time.Minute
 )
 
 // Mail tells which mail waits for a contact, as mesh.Shell does.
 type Mail interface {
-	Undelivered() (highest bundle.Precedence, waits bool)
+	Undelivered(maxAge time.Duration) (highest bundle.Precedence, waits bool)
 	HeldChanged() <-chan struct{} // closed at the next change
 }
 
@@ -33,12 +38,17 @@ func searches(c config.Config) bool { return c.Announces() && c.Mesh.Broadcast !
 func (n *Near) followMail(ctx context.Context, mail Mail) error {
 	for {
 		changed := mail.HeldChanged()
-		pause := int64(searchPause(mail.Undelivered()))
+		pause := int64(searchPause(mail.Undelivered(maxSearchAge)))
 		before := n.searchPause.Swap(pause)
 		if before != pause {
 			n.changes.signal()
 		}
+		var aged <-chan time.Time
+		if pause != 0 {
+			aged = time.After(mailAgeCheck)
+		}
 		select {
+		case <-aged:
 		case <-changed:
 			sleep.For(ctx, mailSettleTime)
 		case <-ctx.Done():

@@ -2,7 +2,10 @@ package reach
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/node/config"
 )
 
@@ -14,4 +17,26 @@ func TestANodeThatMeasuresNothingDoesNotSearch(t *testing.T) {
 			t.Errorf("with broadcast %s, searches = %v, want %v", broadcast, got, want)
 		}
 	}
+}
+
+// A lonelyFlash is Mail that holds one FLASH, which nobody confirms.
+type lonelyFlash struct{ written time.Time }
+
+func (f lonelyFlash) Undelivered(maxAge time.Duration) (bundle.Precedence, bool) {
+	return bundle.Flash, time.Since(f.written) <= maxAge
+}
+
+func (lonelyFlash) HeldChanged() <-chan struct{} { return nil }
+
+func TestTheSearchEndsWhenTheMailIsOld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, mail := NewNear(), lonelyFlash{time.Now()}
+		go func() { _ = near.followMail(t.Context(), mail) }()
+		for _, want := range []time.Duration{urgentSearchPause, 0} {
+			time.Sleep(maxSearchAge * 3 / 4)
+			if got := time.Duration(near.searchPause.Load()); got != want {
+				t.Errorf("after %v the pause is %v, want %v", time.Since(mail.written), got, want)
+			}
+		}
+	})
 }
