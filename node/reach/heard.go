@@ -76,7 +76,7 @@ func (d *dialer) greet(peer identity.NodeID) {
 	if !d.allowed(peer) || d.connected(peer) {
 		return
 	}
-	thin := d.class == cla.Radio || d.near.sparse()
+	thin := d.class == cla.Radio || d.near.foundOnThin(peer)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a, now := d.attempt(peer), time.Now()

@@ -89,9 +89,24 @@ func (n *Near) quietOn(name string) bool {
 	return n.anyInterface(func(s radio.Status) bool { return s.Name == name && s.Mode.Quiet() })
 }
 
-// thinOn reports whether the subnet of an interface, or a routed path through it, is thin.
-func (n *Near) thinOn(name string) bool {
-	return slices.ContainsFunc(n.radios.Status(), func(s radio.Status) bool { return s.Interface == name && s.Mode.Thin() })
+func (n *Near) thinOn(name string) bool { return hasThinSubnet(n.radios.Status(), name) }
+
+// hasThinSubnet reports whether the subnet of an interface is thin. Routed paths do not count,
+// because announcements pass no router.
+func hasThinSubnet(all []radio.Status, iface string) bool {
+	return slices.ContainsFunc(all, func(s radio.Status) bool { return !s.Routed && s.Interface == iface && s.Mode.Thin() })
+}
+
+// foundOnThin reports whether a node was last discovered across a thin channel.
+func (n *Near) foundOnThin(id identity.NodeID) bool {
+	n.mu.Lock()
+	addr := n.found[id].addr
+	n.mu.Unlock()
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return false
+	}
+	return n.radios.Path(at.Addr()).Mode.Thin() || n.thinOn(at.Addr().Zone()) // a link-local address is not measured
 }
 
 // sparse reports whether links cross a thin channel.

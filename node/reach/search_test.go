@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/node/config"
+	"outrider/node/internal/transport/radio"
 )
 
 func TestANodeThatMeasuresNothingDoesNotSearch(t *testing.T) {
@@ -39,4 +40,17 @@ func TestTheSearchEndsWhenTheMailIsOld(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyItsOwnSubnetMakesAnInterfaceThin(t *testing.T) {
+	all := []radio.Status{
+		{Name: "wlan0", Interface: "wlan0", Mode: radio.Links},
+		{Name: "wlan0/routed", Interface: "wlan0", Mode: radio.Sparse, Routed: true},
+		{Name: "radio0", Interface: "radio0", Mode: radio.Sparse},
+	}
+	for iface, want := range map[string]bool{"wlan0": false, "radio0": true} {
+		if got := hasThinSubnet(all, iface); got != want {
+			t.Errorf("%s is thin = %v, want %v", iface, got, want)
+		}
+	}
 }
