@@ -81,16 +81,17 @@ type dialer struct {
 
 // An attempt is when a neighbour is tried next, and what came of it so far.
 type attempt struct {
-	busy  bool
-	stray bool               // gossip did not see it
-	addrs []string           // where it is dialled
-	stop  context.CancelFunc // ends the dial
-	cut   bool               // its link is ending in the middle of something
-	began time.Time          // the latest dial
-	again bool               // the dial was ended to be repeated at once
-	next  time.Time
-	pause time.Duration
-	rest  time.Time // before which news do not repeat a dial that timed out
+	busy   bool
+	stray  bool               // gossip did not see it
+	addrs  []string           // where it is dialled
+	stop   context.CancelFunc // ends the dial
+	cut    bool               // its link is ending in the middle of something
+	began  time.Time          // the latest dial
+	again  bool               // the dial was ended to be repeated at once
+	yields bool               // the dial was ended to make room for the newcomer's
+	next   time.Time
+	pause  time.Duration
+	rest   time.Time // before which news do not repeat a dial that timed out
 
 	fails   int       // in a row
 	failing time.Time // since when
@@ -386,6 +387,8 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 	case a.again:
 		a.next = time.Now()
 		d.rouse()
+	case a.yields:
+		a.next = time.Now().Add(newcomerTime)
 	default:
 		a.next = time.Now().Add(a.pause/2 + rand.N(a.pause))
 		most := retryMost
@@ -409,7 +412,7 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 			d.rouse() // somebody else is asked in its place
 		}
 	}
-	a.again = false
+	a.again, a.yields = false, false
 }
 
 // wakeUp tries all neighbours now: a way was opened.

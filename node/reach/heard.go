@@ -103,10 +103,11 @@ func (d *dialer) greet(peer identity.NodeID) {
 }
 
 // stopBlindDials ends the repeated dials to nodes that are not heard, because a transport makes
-// only a few at once. The caller holds d.mu.
+// only a few at once. They are repeated after the newcomer's time. The caller holds d.mu.
 func (d *dialer) stopBlindDials() {
 	for _, a := range d.peers {
 		if a.busy && a.fails > 0 && a.hearing.last.Before(a.failing) {
+			a.yields = true
 			a.stop()
 		}
 	}

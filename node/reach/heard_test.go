@@ -239,3 +239,30 @@ func TestHearingANodeDoesNotMakeItReliable(t *testing.T) {
 		})
 	}
 }
+
+func TestADialThatMakesRoomIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		absent, heard := node(1), node(2)
+		w := newWorld(time.Second, absent)
+		w.answer = timeOut
+		failures := func() int {
+			w.dialer.mu.Lock()
+			defer w.dialer.mu.Unlock()
+			return w.dialer.peers[absent].fails
+		}
+		w.during(t, func() {
+			time.Sleep(10 * time.Minute)
+			w.awaitDial(absent)
+			before := failures()
+			if n := w.dialsWithin(newcomerTime/2, absent, func() { w.dialer.greet(heard) }); n != 0 {
+				t.Errorf("got %d dials in the newcomer's time, want 0", n)
+			}
+			if got := failures(); got != before {
+				t.Errorf("failures = %d, want %d as before", got, before)
+			}
+			if n := w.dialsWithin(2*newcomerTime, absent, func() {}); n != 1 {
+				t.Errorf("got %d dials after the newcomer's time, want 1", n)
+			}
+		})
+	})
+}
