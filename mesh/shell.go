@@ -497,6 +497,7 @@ func (s *Shell) Purge(ctx context.Context, r bundle.PurgeRecord) error {
 // Consumed marks bundles as handed over: they are not announced again. Nil
 // when that is on disk.
 func (s *Shell) Consumed(ctx context.Context, ids []bundle.ID) error {
+	defer s.held.Notify()
 	return s.call(ctx, func(req uint64) Input { return ConsumedAsked{Req: req, IDs: ids} })
 }
 

@@ -67,7 +67,7 @@ func (s *Shell) Served() (tags []identity.Tag) {
 // result of Served. The channel supports one receiver.
 func (s *Shell) ServedChanged() <-chan struct{} { return s.retagged }
 
-// HeldChanged returns a channel that is closed when a bundle is next stored or removed.
+// HeldChanged returns a channel that is closed when a bundle is next stored, consumed or removed.
 func (s *Shell) HeldChanged() <-chan struct{} { return s.held.Next() }
 
 // Each calls f for every bundle in the given state, except those that are sent only directly to

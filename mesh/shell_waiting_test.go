@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla/memcla"
 	"outrider/mesh/meshtest"
+	"outrider/mesh/wake"
 )
 
 func TestUndeliveredIsOwnMailAndRelayedFlash(t *testing.T) {
@@ -70,6 +71,24 @@ func TestOldMailIsNotUndelivered(t *testing.T) {
 			if _, waits := n.Undelivered(maxAge); waits != want {
 				t.Errorf("up to an age of %v, mail of 10 minutes waits = %v, want %v", maxAge, waits, want)
 			}
+		}
+	})
+}
+
+func TestConsumingAFlashIsAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		origin, reader := startNode(t, 1, meshtest.NewStore(1), nil), startNode(t, 2, meshtest.NewStore(2), nil)
+		join(t, origin, reader, 1, memcla.Options{})
+		flash, _ := makeBundle(t, tagOf(9), 1, 100, bundle.Flash)
+		submit(t, origin, flash)
+		time.Sleep(time.Minute)
+		changed := reader.HeldChanged()
+		if err := reader.Consumed(t.Context(), []bundle.ID{flash.ID()}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if _, waits := reader.Undelivered(time.Hour); waits || !wake.Fired(changed) {
+			t.Errorf("mail waits = %v and a change is signalled = %v, want false and true", waits, wake.Fired(changed))
 		}
 	})
 }
