@@ -2,6 +2,10 @@ package reach
 
 import (
 	"context"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +16,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
+	"outrider/node/internal/transport/radio"
 )
 
 const dialTimeout = 5 * time.Second
@@ -265,4 +270,56 @@ func TestADialThatMakesRoomIsNoFailure(t *testing.T) {
 			}
 		})
 	})
+}
+
+// An emptyChannel is a radio.Socket on which nobody is heard.
+type emptyChannel struct{}
+
+func (emptyChannel) Send([]byte, netip.AddrPort) error { return nil }
+func (emptyChannel) Close() error                      { return nil }
+
+func (emptyChannel) Recv(ctx context.Context) ([]byte, netip.AddrPort, time.Time, error) {
+	<-ctx.Done()
+	return nil, netip.AddrPort{}, time.Time{}, ctx.Err()
+}
+
+// sparseRadio runs one interface, radio0 in 198.51.100.0/24, that is remembered as thin.
+func sparseRadio(t *testing.T) *radio.Radios {
+	file := filepath.Join(t.TempDir(), "interfaces")
+	if err := os.WriteFile(file, []byte(`{"radio0 198.51.100.0/24": {"rate_bps": 9600}}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	iface := radio.Interface{
+		Name: "radio0", Addr: netip.MustParsePrefix("198.51.100.1/24"), MTU: 1500,
+		Open: func() (radio.Socket, error) { return emptyChannel{}, nil },
+	}
+	radios := radio.Open(radio.Config{
+		Self: 1, MeshPort: 7411, File: file, Log: slog.New(slog.DiscardHandler),
+		Interfaces: func() []radio.Interface { return []radio.Interface{iface} },
+		Keys:       func() [][]byte { return [][]byte{make([]byte, 32)} },
+	})
+	go func() { _ = radios.Run(t.Context()) }()
+	return radios
+}
+
+func TestASparseRadioDelaysOnlyItsOwnContacts(t *testing.T) {
+	for addr, want := range map[string]int{"192.0.2.9:7411": 1, "198.51.100.9:7411": 0, "[fe80::9%radio0]:7411": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(time.Second, node(1))
+			w.answer = timeOut
+			near := w.dialer.near
+			near.radios = sparseRadio(t)
+			w.during(t, func() {
+				time.Sleep(10 * time.Minute)
+				if !near.sparse() {
+					t.Errorf("interfaces = %+v, want a sparse one", near.radios.Status())
+				}
+				w.awaitDial(node(1))
+				near.Found(node(1), netip.MustParseAddrPort(addr))
+				if got := w.dialsWithin(2*lookSoon, node(1), func() { w.dialer.greet(node(1)) }); got != want {
+					t.Errorf("heard at %s during a dial: got %d new dials, want %d", addr, got, want)
+				}
+			})
+		})
+	}
 }
