@@ -33,7 +33,8 @@ func (s *Shell) Undelivered(maxAge time.Duration) (highest bundle.Precedence, wa
 
 func awaitsContact(idx *index.Index, slot uint32, e *index.Entry) bool {
 	isMail := e.Kind == uint8(bundle.KindMessage) || e.Kind == uint8(bundle.KindBlob)
-	if e.State != index.Held || !isMail || idx.Flagged(slot, bundle.FlagLive|bundle.FlagReceipt) {
+	isHere := e.State == index.Held || e.State == index.Pending // the end of the write is not signalled
+	if !isHere || !isMail || idx.Flagged(slot, bundle.FlagLive|bundle.FlagReceipt) {
 		return false
 	}
 	if e.Is(index.FlagOwn) {

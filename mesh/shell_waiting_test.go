@@ -1,6 +1,7 @@
 package mesh_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,6 +90,27 @@ func TestConsumingAFlashIsAChange(t *testing.T) {
 		synctest.Wait()
 		if _, waits := reader.Undelivered(time.Hour); waits || !wake.Fired(changed) {
 			t.Errorf("mail waits = %v and a change is signalled = %v, want false and true", waits, wake.Fired(changed))
+		}
+	})
+}
+
+// A slowDisk takes a minute for each write.
+type slowDisk struct{ mesh.Store }
+
+func (d slowDisk) CommitEach(ctx context.Context, txns [][]mesh.Op) []error {
+	time.Sleep(time.Minute)
+	return d.Store.CommitEach(ctx, txns)
+}
+
+func TestMailIsUndeliveredWhileItIsWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 1, meshtest.NewStore(1), func(c *mesh.ShellConfig) { c.Store = slowDisk{c.Store} })
+		flash, _ := makeBundle(t, tagOf(9), 1, 100, bundle.Flash)
+		changed := n.HeldChanged()
+		go func() { _ = n.Submit(t.Context(), flash, mesh.SubmitOptions{}) }()
+		<-changed
+		if _, waits := n.Undelivered(time.Hour); !waits {
+			t.Error("nothing is undelivered when the change is signalled, want the FLASH")
 		}
 	})
 }
