@@ -67,6 +67,7 @@ func (m *Machine) received(in Received) {
 		return
 	}
 	l.CountReceived(frame.TypeOf(in.Frame), true)
+	l.CountPayload(frame.PayloadLen(in.Frame))
 	if f, ok := in.Frame.(frame.State); ok != !l.Ready {
 		m.env.Free(in.Token)
 		l.Penalize(DropUnexpected)
@@ -136,6 +137,7 @@ func (m *Machine) notSent(in Unsent) {
 // fillWindow sends while the window is open: FLASH first, then reconciliation, other bundles
 // by precedence, and files last.
 func (m *Machine) fillWindow(l *link.Link) {
+	l.DecayWindow()
 	before := l.FramesSent()
 	for l.HasFlashRoom() {
 		if m.transfer.Send(l, routing.LevelFlash) {

@@ -203,7 +203,12 @@ func TestTextInReachIsOneDelivery(t *testing.T) {
 					t.Errorf("node %v sent %v and has the bundle as %s", x.id.Short(), x.frames, x.state(w.bundle.ID()))
 				}
 			}
-			if got := fmt.Sprint(w.author.frames, w.reader.frames); got != "[BUNDLE ACK] [PURGE ACK]" {
+			want := "[BUNDLE ACK] [PURGE ACK]"
+			if size > 8<<10 { // beyond the window of a link that has not been measured
+				want = "[BEGIN DATA ACK] [ACK PURGE ACK]"
+			}
+			author, reader := slices.Compact(slices.Clone(w.author.frames)), slices.Compact(slices.Clone(w.reader.frames))
+			if got := fmt.Sprint(author, reader); got != want {
 				t.Errorf("author and reader sent %s", got)
 			}
 			sum := w.author.bytes + w.reader.bytes

@@ -1,5 +1,5 @@
 // Package swarm schedules the exchange of file chunks with several neighbours: which file first
-// (Rank), which chunks from whom (Run, Given), and how many at once (Fast, Wide). A chunk is
+// (Rank), which chunks from whom (Run, Given), and how many at once (Wide). A chunk is
 // called a leaf, and consecutive leaves form groups. The package does no I/O and uses integers
 // only.
 package swarm

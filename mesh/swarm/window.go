@@ -15,6 +15,8 @@ const (
 
 // Fast is the flow-control window for file chunks on a LAN. It grows while acknowledgements are
 // quick and shrinks when they are slow, so that urgent messages never wait behind much data.
+//
+// Deprecated: the agent measures the window of every link, and no longer uses Fast.
 type Fast struct{ extraBytes int }
 
 // Bytes returns the number of bytes that may be in flight.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/step"
@@ -52,7 +51,7 @@ func (fs *Table) pullNext(l *link.Link) bool {
 		if there == nil || st.have == nil || st.have.Full() {
 			continue
 		}
-		if runs, leaves := fs.pullsBefore(l, st); l.Info.Class == cla.LAN && runs >= most/2 || l.Info.Class != cla.LAN && leaves > l.Prefetch() {
+		if runs, leaves := fs.pullsBefore(l, st); runs >= most/2 || leaves > l.Prefetch()+ls.arrivals.recent(fs.env.Now) {
 			return false
 		}
 		if !fs.wantedOver(l, st) {
@@ -227,6 +226,7 @@ func (fs *Table) leafComplete(l *link.Link, st *file, p *pull, part *leafPart, o
 	leaf := p.next
 	delete(st.parts, leaf)
 	fs.parts--
+	fs.on(l).arrivals.add(fs.env.Now)
 	if !st.verified() && len(st.writing) == 0 {
 		fs.inheritSchedule(l, st, obs)
 	}

@@ -66,7 +66,7 @@ func (fs *Table) SendEarly(l *link.Link) bool {
 	if e.source == nil || e.sent >= min(e.written, e.limit) {
 		return false
 	}
-	if piece, room := l.LeafRoom(fs.env.Now); !room || piece < blob.LeafSize {
+	if !l.HasRoomForLeaf() {
 		return false
 	}
 	head := frame.Append(nil, frame.Early{Num: e.num, Leaf: e.sent})

@@ -27,6 +27,7 @@ type linkState struct {
 	pulls         []*pull
 	moved         step.Time // when the pulls began or last made progress
 	stalls        int       // timeouts since then
+	arrivals      arrivals
 	uploads       []*upload
 	early         earlyUpload
 	nextID        uint64

@@ -135,6 +135,9 @@ func appendTags(dst []byte, f Tags) []byte {
 // appendAck writes each run as the gap to the end of the run before it, its
 // length, and its code.
 func appendAck(dst []byte, f Ack) []byte {
+	if f.At != 0 {
+		dst = AppendNum(dst, f.At)
+	}
 	dst = AppendNum(dst, f.Got)
 	next := uint64(0)
 	for _, r := range f.Runs {

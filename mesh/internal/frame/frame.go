@@ -41,6 +41,7 @@ const (
 	FeatureSpareRoom  = 1 << 9  // has room for them as the link begins
 	FeatureEarly      = 1 << 10 // takes the leaves of a blob before its root is known
 	FeatureFull       = 1 << 13 // takes BLOBFULL
+	FeatureTimedAck   = 1 << 14 // takes an ACK with a time
 )
 
 // The frame types.
@@ -76,6 +77,7 @@ const (
 	TypeLeaf     = 0x47
 
 	TypeGeneration = 0x15
+	TypeTimedAck   = 0x25
 	TypeLive       = 0x1d // the shell takes it off before the machine
 )
 
@@ -155,6 +157,7 @@ type (
 	Ack struct {
 		Got  uint64 // counted frames received so far
 		Runs []AckRun
+		At   uint64 // milliseconds since the link began, counted from 1; 0 if not stated
 	}
 	Abort       struct{ Num uint64 }
 	PartialItem struct {
@@ -259,7 +262,6 @@ func (Want) kind() byte      { return TypeWant }
 func (List) kind() byte      { return TypeList }
 func (Pick) kind() byte      { return TypePick }
 func (Gone) kind() byte      { return TypeGone }
-func (Ack) kind() byte       { return TypeAck }
 func (Abort) kind() byte     { return TypeAbort }
 func (Partial) kind() byte   { return TypePartial }
 func (Query) kind() byte     { return TypeQuery }
@@ -277,6 +279,13 @@ func (Purge) kind() byte     { return TypePurge }
 func (Proof) kind() byte     { return TypeProof }
 func (Leaf) kind() byte      { return TypeLeaf }
 func (f Unknown) kind() byte { return f.Type }
+
+func (f Ack) kind() byte {
+	if f.At != 0 {
+		return TypeTimedAck
+	}
+	return TypeAck
+}
 
 // Body returns the payload bytes that a frame carries, if it is one of those
 // that do. Drivers of the machine keep them under a Token.
@@ -296,6 +305,14 @@ func Body(f Frame) []byte {
 	return nil
 }
 
+// PayloadLen returns how many bytes of a bundle or file a frame carries.
+func PayloadLen(f Frame) int {
+	if early, ok := f.(Early); ok {
+		return len(early.Body)
+	}
+	return len(Body(f))
+}
+
 // TypeOf returns a frame's type byte.
 func TypeOf(f Frame) byte { return f.kind() }
 
@@ -309,7 +326,7 @@ func Name(kind byte) string {
 
 var names = map[byte]string{
 	TypeState: "STATE", TypeSync: "SYNC", TypeTags: "TAGS", TypeScopes: "SCOPES", TypeAsk: "ASK", TypeWant: "WANT",
-	TypeList: "LIST", TypePick: "PICK", TypeGone: "GONE", TypeAck: "ACK", TypeAbort: "ABORT", TypePartial: "PARTIAL",
+	TypeList: "LIST", TypePick: "PICK", TypeGone: "GONE", TypeAck: "ACK", TypeTimedAck: "ACK", TypeAbort: "ABORT", TypePartial: "PARTIAL",
 	TypeQuery: "QUERY", TypePath: "PATH", TypeDiffer: "DIFFER", TypeBlobAsk: "BLOBASK", TypeBlobHave: "BLOBHAVE", TypeBlobWant: "BLOBWANT",
 	TypeBlobEnd: "BLOBEND", TypeLeads: "LEADS", TypeCarry: "CARRY", TypeLevel: "LEVEL", TypeSums: "SUMS", TypeSeveral: "SEVERAL", TypeSymbols: "SYMBOLS", TypeOffer: "OFFER", TypeBundle: "BUNDLE", TypeBegin: "BEGIN",
 	TypeData: "DATA", TypePurge: "PURGE", TypeProof: "PROOF", TypeLeaf: "LEAF",

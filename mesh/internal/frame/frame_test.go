@@ -74,6 +74,7 @@ func samples() []sample {
 		{"gone", Gone{Shorts: []uint64{42}}, nil},
 		{"ack", Ack{Got: 12, Runs: []AckRun{{First: 3, Count: 4, Code: CodeDurable}, {First: 8, Count: 1, Code: CodeNoSpace}}}, nil},
 		{"ack-credit", Ack{Got: 13}, nil},
+		{"ack-timed", Ack{At: 1500, Got: 13, Runs: []AckRun{{First: 3, Count: 1}}}, nil},
 		{"abort", Abort{Num: 6}, nil},
 		{"partial", Partial{Items: []PartialItem{{ID: bundle.ID{7}, Have: 1024}}}, nil},
 		{"query", Query{Query: 1 << 60, Tag: h.Tag, Hops: 16}, nil},
@@ -166,7 +167,7 @@ func TestFramesRoundTrip(t *testing.T) {
 // whole as well; the link delivers frames whole or not at all.
 func cuttable(kind byte) bool {
 	switch kind {
-	case TypeGeneration, TypeWant, TypeGone, TypePick, TypeOffer, TypeAck, TypePartial, TypeLeads, TypeBlobAsk, TypeBlobHave, TypeData, TypeLeaf, TypeProof, TypeBegin, TypeSymbols, TypeSums, TypeSeveral, TypeEarly:
+	case TypeGeneration, TypeWant, TypeGone, TypePick, TypeOffer, TypeAck, TypeTimedAck, TypePartial, TypeLeads, TypeBlobAsk, TypeBlobHave, TypeData, TypeLeaf, TypeProof, TypeBegin, TypeSymbols, TypeSums, TypeSeveral, TypeEarly:
 		return true
 	}
 	return false
@@ -336,7 +337,7 @@ func FuzzSetFrames(f *testing.F) {
 }
 
 func FuzzTransferFrames(f *testing.F) {
-	fuzzFrames(f, TypeBundle, TypeBegin, TypeData, TypeAbort, TypePurge, TypeAck)
+	fuzzFrames(f, TypeBundle, TypeBegin, TypeData, TypeAbort, TypePurge, TypeAck, TypeTimedAck)
 }
 
 func FuzzBlobFrames(f *testing.F) {

@@ -77,7 +77,11 @@ func parseControl(kind byte, r *reader) Frame {
 	case TypeGone:
 		return Gone{r.words(MaxShorts)}
 	case TypeAck:
-		return parseAck(r)
+		return parseAck(r, 0)
+	case TypeTimedAck:
+		at := r.num(maxAckTime)
+		r.bad = r.bad || at == 0
+		return parseAck(r, at)
 	case TypeAbort:
 		return Abort{r.num(1 << 62)}
 	case TypePartial:
@@ -234,8 +238,11 @@ func tagSet(r *reader) []uint32 {
 	return set
 }
 
-func parseAck(r *reader) Frame {
-	f := Ack{Got: r.num(1 << 62)}
+// maxAckTime is 34 years in milliseconds, so that it fits a time.Duration.
+const maxAckTime = 1 << 40
+
+func parseAck(r *reader, at uint64) Frame {
+	f := Ack{At: at, Got: r.num(1 << 62)}
 	next := uint64(0)
 	for len(r.data) > 0 && !r.bad {
 		run := AckRun{First: next + r.num(1<<61), Count: r.num(1 << 20), Code: Code(r.u8())}

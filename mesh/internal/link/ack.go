@@ -28,6 +28,21 @@ func (l *Link) CountReceived(kind byte, valid bool) {
 	}
 }
 
+// A sender whose window is still small would wait for delayed credit in every round trip. So the
+// first promptBytes of a burst are credited in steps of promptStep.
+const (
+	promptBytes = 512 << 10
+	promptStep  = initialLimit / 4
+)
+
+// CountPayload counts the payload bytes of a received frame.
+func (l *Link) CountPayload(n int) {
+	if l.burstBytes < promptBytes {
+		l.burstBytes += n
+		l.untoldBytes += n
+	}
+}
+
 // LastHeard returns when the last counted frame arrived.
 func (l *Link) LastHeard() step.Time { return l.heard }
 
@@ -56,7 +71,11 @@ func (l *Link) FlushAcks(backlogged bool) {
 	if l.Closed {
 		return
 	}
-	due := l.got-l.gotTold >= max(l.Remote.AckEvery, 1) || l.env.Now >= l.creditAt
+	delayed := l.env.Now >= l.creditAt
+	if delayed {
+		l.burstBytes = 0
+	}
+	due := delayed || l.got-l.gotTold >= max(l.Remote.AckEvery, 1) || l.untoldBytes >= promptStep
 	if backlogged {
 		due = false
 	}
@@ -67,8 +86,13 @@ func (l *Link) FlushAcks(backlogged bool) {
 		}
 		return
 	}
+	var at uint64
+	if !backlogged && l.got != l.gotTold && l.Supports(frame.FeatureTimedAck) {
+		at = 1 + uint64(l.env.Now.Sub(l.began).Milliseconds())
+	}
 	if !backlogged {
 		l.gotTold, l.creditAt = l.got, step.Never
+		l.untoldBytes = 0
 	} else if l.creditAt <= l.env.Now {
 		l.creditAt = step.Never // ResumeCredit sends it when the store has caught up
 	}
@@ -77,7 +101,7 @@ func (l *Link) FlushAcks(backlogged bool) {
 	l.acks = l.acks[:0]
 	for first := true; first || len(runs) > 0; first = false {
 		n := min(len(runs), frame.MaxRuns)
-		l.Send(frame.Ack{Got: l.gotTold, Runs: runs[:n]})
+		l.Send(frame.Ack{Got: l.gotTold, Runs: runs[:n], At: at})
 		runs = runs[n:]
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/routing"
-	"outrider/mesh/swarm"
 )
 
 const (
@@ -36,6 +35,7 @@ type Link struct {
 	Dirty      bool            // there may be something to send at the end of this step
 
 	env    *step.Env
+	began  step.Time
 	faults int
 
 	// The send window.
@@ -49,20 +49,15 @@ type Link struct {
 	flashUntil step.Time // FLASH was seen: no larger window until then
 	progress   step.Time // of the last credit, or when the window was last empty
 	yield      filePacer
-
-	// The estimate of rate and round trip.
-	rate       uint64        // bytes per second
-	rtt        time.Duration // of a small frame on an idle link
-	measured   int           // samples so far
-	span       time.Duration // time under load since the last sample
-	spanBytes  uint64        // bytes credited in that time
-	creditedAt step.Time     // of the last credit
-	fast       swarm.Fast
+	limit      limit
+	rate       rateMeter
 
 	// Acknowledgements that this node owes.
 	got, gotTold uint64    // counted frames received, and credited
 	heard        step.Time // arrival of the last counted frame
 	creditAt     step.Time
+	untoldBytes  int // payload received since the last credit
+	burstBytes   int // payload received since credit was last delayed, up to promptBytes
 	acks         []answer
 	ackNow       bool // do not delay the next ACK
 
@@ -87,20 +82,37 @@ var timings = map[cla.Class]Timing{
 	cla.Radio: {Settle: time.Minute, Stall: 5 * time.Minute, Credit: 500 * time.Millisecond, OfferDelay: 10 * time.Second, rate: 2_400, AckEvery: 1},
 }
 
+// A link's timeouts are at least so many round trips.
+const (
+	settleRoundTrips = 2
+	stallRoundTrips  = 16
+	longestRoundTrip = time.Minute // that counts, so that a neighbour cannot lengthen them at will
+)
+
+// timingOf returns the timeouts of a class, lengthened for a round trip.
+func timingOf(c cla.Class, roundTrip time.Duration) Timing {
+	t, ok := timings[c]
+	if !ok {
+		t = timings[cla.WiFi]
+	}
+	roundTrip = min(roundTrip, longestRoundTrip)
+	t.Settle = max(t.Settle, settleRoundTrips*roundTrip)
+	t.Stall = max(t.Stall, stallRoundTrips*roundTrip)
+	return t
+}
+
 // newLink returns a link that waits for the neighbour's STATE.
 func newLink(e *step.Env, id step.LinkID, slot int, p *Peer, info cla.Info) *Link {
-	pc, ok := timings[info.Class]
-	if !ok {
-		pc = timings[cla.WiFi]
+	timing := timingOf(info.Class, 0)
+	rate := timing.rate
+	if info.RateBps > 0 {
+		rate = max(info.RateBps/8, MinRate)
 	}
-	l := &Link{
-		env: e, ID: id, Slot: slot, Bit: 1 << slot, Peer: p, Info: info, Timing: pc,
-		rate: pc.rate, creditAt: step.Never, progress: e.Now, backoff: pc.Settle,
+	return &Link{
+		env: e, began: e.Now, ID: id, Slot: slot, Bit: 1 << slot, Peer: p, Info: info, Timing: timing,
+		limit: newLimit(e.Now, min(rate, timing.rate)), rate: rateMeter{profile: rate, bytesPerSecond: rate},
+		creditAt: step.Never, progress: e.Now, backoff: timing.Settle,
 	}
-	if info.RateBps > 0 && info.Class != cla.LAN {
-		l.rate = info.RateBps / 8
-	}
-	return l
 }
 
 // Open makes the link ready when the neighbour's STATE arrives. It hangs up and returns
@@ -161,11 +173,22 @@ func (l *Link) Hangup(why string) {
 
 // NextAlarm returns when the link's earliest timer is due.
 func (l *Link) NextAlarm() step.Time {
-	at := min(l.creditAt, l.yield.alarm())
-	if l.inflight > 0 || !l.Ready {
-		at = min(at, l.progress.Add(l.Timing.Stall))
+	return min(l.creditAt, l.yield.alarm(), l.stallsAt())
+}
+
+// longestStall, in multiples of Timing.Stall, is how long a neighbour may send without giving credit.
+const longestStall = 10
+
+// stallsAt returns when STATE or credit is overdue. Credit waits behind the neighbour's own frames,
+// so their arrival counts as progress.
+func (l *Link) stallsAt() step.Time {
+	switch {
+	case !l.Ready:
+		return l.progress.Add(l.Timing.Stall)
+	case l.inflight == 0:
+		return step.Never
 	}
-	return at
+	return min(max(l.progress, l.heard).Add(l.Timing.Stall), l.progress.Add(longestStall*l.Timing.Stall))
 }
 
 // Wake marks the link dirty if a delayed ACK or a paced leaf is due.
@@ -178,7 +201,7 @@ func (l *Link) Wake() {
 
 // CloseIfStalled hangs up if STATE or credit is overdue.
 func (l *Link) CloseIfStalled() {
-	if (l.inflight > 0 || !l.Ready) && l.env.Now >= l.progress.Add(l.Timing.Stall) {
+	if l.env.Now >= l.stallsAt() {
 		l.env.Count.Stalls++
 		l.Hangup("stalled")
 	}

@@ -18,7 +18,7 @@ func TestCreditIsWithheldWhileTheStoreIsBacklogged(t *testing.T) {
 	l.FlushAcks(true)
 	b.WantSent(l)
 	l.FlushAcks(false)
-	b.WantSent(l, frame.Ack{Got: 1})
+	b.WantSent(l, frame.Ack{Got: 1, At: 1})
 }
 
 func TestFullTableRejectsLinksUntilASlotIsFree(t *testing.T) {

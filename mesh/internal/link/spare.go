@@ -18,7 +18,7 @@ type density struct {
 // CarriesSpare reports whether spare copies may cross a link: it is fast, no call needs it,
 // and this node's contacts are sparse.
 func (t *Table) CarriesSpare(l *Link) bool {
-	return l.Supports(frame.FeatureSpare) && l.Info.Class != cla.Radio && l.rate >= routing.SpareRate &&
+	return l.Supports(frame.FeatureSpare) && l.Info.Class != cla.Radio && l.rate.bytesPerSecond >= routing.SpareRate &&
 		t.env.Now >= l.yield.until && t.sparse() && !t.AnyOnChannel()
 }
 

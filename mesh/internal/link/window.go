@@ -5,21 +5,14 @@ import (
 	"time"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/swarm"
 )
 
 const (
-	rateKnown     = 6               // samples after which the measured rate is trusted
 	flashHold     = 5 * time.Minute // after FLASH, during which files get no larger window
-	lanChunk      = 32 << 10        // payload bytes of a frame on a LAN
-	minChunk      = 512             // on the slowest link
-	maxChunk      = 64 << 10
-	smallFrame    = 256 // largest frame that is used to measure the round trip
-	MinRate       = 64  // bytes per second, whatever was measured
-	FrameOverhead = 64  // estimated bytes of a frame besides its payload
+	FrameOverhead = 64              // estimated bytes of a frame besides its payload
 )
 
 // arqPieces may be in flight on a transport that retransmits, where one lost packet delays
@@ -28,11 +21,13 @@ const arqPieces = 7
 
 // An inflight is a counted frame that the neighbour has not credited yet.
 type inflight struct {
-	bytes int
-	at    step.Time
-	first bool // the window was empty before it
-	wide  bool
-	load  Stream
+	bytes  int
+	at     step.Time
+	behind int  // bytes that were in flight before it
+	busy   bool // the window was at least half full with it
+	probe  bool // it measures the round trip
+	wide   bool
+	load   Stream
 }
 
 // A Stream identifies the bundle transfer or run of leaves that a counted frame belongs to. It
@@ -42,60 +37,55 @@ type Stream struct {
 	Num    uint64
 }
 
-// Chunk returns the payload limit of a frame. Outside a LAN it is 0.15 s of data, which bounds
-// how long FLASH waits behind a frame.
-func (l *Link) Chunk() int {
-	if l.Info.Class == cla.LAN {
-		return lanChunk
-	}
-	return int(min(max(l.rate*15/100, minChunk), maxChunk))
+// Chunk returns the payload limit of a frame.
+func (l *Link) Chunk() int { return l.limit.chunk() }
+
+// FitsOneFrame reports whether a payload need not be split: it is a chunk at most, or fits the window.
+func (l *Link) FitsOneFrame(n int) bool {
+	return n <= max(l.Chunk(), min(l.limit.current()-l.inflight, maxChunk))
 }
 
 // PerFrame returns how many items of n bytes fit into one counted frame.
 func (l *Link) PerFrame(n int) int { return min(max(l.Chunk()/n, 16), frame.MaxBatch) }
 
-// windowBytes returns the size of the send window. One chunk keeps the queueing delay low. If
-// that would leave the link idle during a round trip, it is two on a radio and up to eight elsewhere.
-func (l *Link) windowBytes() int {
-	if l.Info.Class == cla.LAN {
-		return l.fast.Bytes()
-	}
-	chunk, gap := l.Chunk(), int(l.rate*uint64(l.rtt.Microseconds())/1_000_000)
-	if gap <= chunk {
-		return chunk
-	}
-	if l.Info.Class == cla.Radio {
-		return 2 * chunk
-	}
-	return chunk + min(gap, 7*chunk)
-}
+// DecayWindow shrinks a window that was not used for a while. Call it before sending.
+func (l *Link) DecayWindow() { l.limit.decay(l.env.Now) }
 
 // HasRoom reports whether the send window is open.
-func (l *Link) HasRoom() bool { return l.inflight-l.wideBytes < l.windowBytes() }
+func (l *Link) HasRoom() bool { return l.inflight-l.wideBytes < l.limit.current() }
 
 // HasFlashRoom reports whether FLASH may be sent. It may exceed the window by one chunk.
-func (l *Link) HasFlashRoom() bool { return l.inflight-l.wideBytes < l.windowBytes()+l.Chunk() }
+func (l *Link) HasFlashRoom() bool { return l.inflight-l.wideBytes < l.limit.bytes+l.Chunk() }
 
-func (l *Link) widens(now step.Time) bool {
-	return l.wide && now >= l.flashUntil && now >= l.yield.until
-}
-
-// LeafRoom returns the largest piece of a leaf, and whether one may be sent now. The small
-// window wastes a third of a slow link, so files get a larger one until FLASH appears.
-func (l *Link) LeafRoom(now step.Time) (piece int, room bool) {
-	if !l.widens(now) {
-		return l.yield.room(now, l.Chunk(), l.inflight < l.windowBytes())
-	}
-	piece, window := swarm.Wide(l.rate, l.rtt)
+// wideWindow returns the larger pieces and window that leaves get on a slow link, where small
+// pieces lose a third of the rate to headers. ok is false if they do not apply now.
+func (l *Link) wideWindow(now step.Time) (piece, window int, ok bool) {
+	piece, window = swarm.Wide(l.rate.bytesPerSecond, l.limit.delay.roundTrip.value)
 	if l.arq {
 		window += (arqPieces - 2) * piece
 	}
-	return piece, l.inflight+piece <= window+len(l.window)*2*FrameOverhead
+	allowed := l.wide && now >= l.flashUntil && now >= l.yield.until && !l.limit.delay.draining
+	return piece, window, allowed && window > l.limit.bytes
 }
 
-// Prefetch returns how many requested leaves may be outstanding on a slow link when the next
-// run is requested.
-func (l *Link) Prefetch() int { return 2 + int(l.rate/8/blob.LeafSize) }
+// LeafRoom returns the largest piece of a leaf, and whether one may be sent now.
+func (l *Link) LeafRoom(now step.Time) (piece int, room bool) {
+	if piece, window, ok := l.wideWindow(now); ok {
+		return piece, l.inflight+piece <= window+len(l.window)*2*FrameOverhead
+	}
+	return l.yield.room(now, l.Chunk(), l.inflight < l.limit.current())
+}
+
+// HasRoomForLeaf reports whether a whole leaf may be sent now. An unmeasured link takes one,
+// because its window cannot grow otherwise.
+func (l *Link) HasRoomForLeaf() bool {
+	slow := l.limit.current() < initialLimit || l.env.Now < l.yield.until
+	return !slow && l.inflight < l.limit.bytes
+}
+
+// Prefetch returns how many requested leaves may be outstanding when the next run is requested,
+// before any have arrived.
+func (l *Link) Prefetch() int { return 2 + int(l.rate.bytesPerSecond/8/blob.LeafSize) }
 
 // SendCounted sends a frame that occupies the send window until the neighbour credits it.
 func (l *Link) SendCounted(head []byte, load step.Load, payload int, of Stream) {
@@ -106,16 +96,18 @@ func (l *Link) SendCounted(head []byte, load step.Load, payload int, of Stream) 
 	if l.inflight == 0 {
 		l.progress = l.env.Now
 	}
+	_, _, wide := l.wideWindow(l.env.Now)
+	f := inflight{bytes: n, at: l.env.Now, behind: l.inflight, wide: wide && of.Leaves, load: of}
+	l.limit.sending(l.env.Now, &f)
+	l.window = append(l.window, f)
 	l.sent++
 	l.inflight += n
+	if f.wide {
+		l.wideBytes += n
+	}
 	if of.Leaves {
 		l.yield.sent(l.env.Now, n)
 	}
-	wide := of.Leaves && l.widens(l.env.Now)
-	if wide {
-		l.wideBytes += n
-	}
-	l.window = append(l.window, inflight{n, l.env.Now, len(l.window) == 0, wide, of})
 	l.env.Emit(step.Send{Link: l.ID, Head: head, Load: load})
 }
 
@@ -142,8 +134,9 @@ func (l *Link) release(w inflight) {
 	}
 }
 
-// Credit reopens the window for frames that the neighbour has received. got is their total.
-func (l *Link) Credit(got uint64) {
+// Credit reopens the window for frames that the neighbour has received.
+func (l *Link) Credit(ack frame.Ack) {
+	got := ack.Got
 	if got > l.sent {
 		l.Penalize(step.DropUnexpected)
 		got = l.sent
@@ -152,51 +145,18 @@ func (l *Link) Credit(got uint64) {
 		return
 	}
 	list := l.window[:got-l.credited]
-	bytes := 0
-	for _, w := range list {
-		bytes += w.bytes
-	}
-	l.measure(list, bytes)
 	l.window, l.credited = l.window[len(list):], got
-	for _, w := range list {
-		l.release(w)
+	for _, f := range list {
+		l.limit.credited(l.env.Now, f, ack.At, max(l.rate.profile, l.rate.bytesPerSecond))
+		l.release(f)
 	}
-	l.creditedAt = l.env.Now
+	l.rate.credited(l.env.Now, list, l.limit.delay.roundTrip.value)
+	fastEnough := l.rate.samples >= rateKnown && l.rate.bytesPerSecond >= swarm.MinWide
+	l.wide = fastEnough || l.wide && l.rate.bytesPerSecond >= swarm.MinWide/2
+	l.Timing = timingOf(l.Info.Class, l.limit.delay.roundTrip.value)
 	l.progress = l.env.Now
 	l.Dirty = true
 }
-
-// measure estimates the round trip from small frames on an idle link, and the rate from all others.
-func (l *Link) measure(list []inflight, bytes int) {
-	if l.Info.Class == cla.LAN {
-		l.fast.Acknowledged(bytes, l.inflight, l.env.Now.Sub(list[len(list)-1].at))
-		return
-	}
-	took := l.env.Now.Sub(max(list[0].at, l.creditedAt))
-	if list[0].first && len(list) == 1 && bytes <= smallFrame {
-		if l.rtt == 0 || took < l.rtt {
-			l.rtt = took
-		} else {
-			l.rtt += (took - l.rtt) / 16
-		}
-		return
-	}
-	if list[0].first {
-		took = max(took-l.rtt, took/8)
-	}
-	// Acknowledgements come in bursts, which alone would look like a link as
-	// fast as the processor: only a stretch of time has a rate.
-	l.span, l.spanBytes = l.span+took, l.spanBytes+uint64(bytes)
-	if l.span >= rateSpan {
-		l.rate = max((7*l.rate+l.spanBytes*1_000_000/uint64(l.span.Microseconds()))/8, MinRate)
-		l.span, l.spanBytes = 0, 0
-		l.measured++
-		l.wide = l.measured >= rateKnown && l.rate >= swarm.MinWide || l.wide && l.rate >= swarm.MinWide/2
-	}
-}
-
-// rateSpan is the least time under load that a rate is measured over.
-const rateSpan = 100 * time.Millisecond
 
 // NoteFlash suspends the larger window for files, because FLASH has crossed the link.
 func (l *Link) NoteFlash() { l.flashUntil = l.env.Now.Add(flashHold) }
@@ -205,7 +165,7 @@ func (l *Link) NoteFlash() { l.flashUntil = l.env.Now.Add(flashHold) }
 func (l *Link) SetARQ(on bool) { l.arq, l.Dirty = on, true }
 
 // BytesPerSecond returns the estimated rate.
-func (l *Link) BytesPerSecond() uint64 { return l.rate }
+func (l *Link) BytesPerSecond() uint64 { return l.rate.bytesPerSecond }
 
 // BytesInFlight returns how much of the send window is in use.
 func (l *Link) BytesInFlight() int { return l.inflight }

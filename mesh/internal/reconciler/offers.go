@@ -3,6 +3,7 @@ package reconciler
 import (
 	"slices"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -93,6 +94,8 @@ func (rc *Reconciler) matches(l *link.Link, w *outbox.Scan, e *index.Entry) bool
 	switch w.Kind {
 	case outbox.ScanList:
 		return scope == w.Scope && e.Is(index.FlagInSet)
+	case outbox.ScanFlash:
+		return e.State == index.Held && e.Served() == bundle.Flash && e.Is(index.FlagInSet) && e.Has&l.Bit == 0
 	case outbox.ScanCursor:
 		return e.Is(index.FlagInSet) && e.Has&l.Bit == 0
 	}
@@ -213,7 +216,7 @@ func (rc *Reconciler) listed(l *link.Link, f frame.Offer) {
 	}
 	ls.listing[f.Scope] = false
 	for slot, e := range rc.idx.All() {
-		if e.Has&l.Bit == 0 && e.Is(index.FlagInSet) && (e.State == index.Held || e.State == index.Purged) && rc.idx.Scope(e) == f.Scope {
+		if e.Has&l.Bit == 0 && e.Is(index.FlagInSet) && (e.State == index.Held || e.State == index.Purged) && rc.idx.Scope(e) == f.Scope && !rc.leftToFlashOffer(l, slot) {
 			rc.outbox.PushMissing(l, slot)
 		}
 	}

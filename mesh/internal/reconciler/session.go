@@ -229,7 +229,7 @@ func (rc *Reconciler) resolve(l *link.Link, remote, local []uint64) (want []uint
 	}
 	for _, short := range local {
 		slot := rc.idx.Lookup(short)
-		if slot == 0 || rc.inTransit(l, slot) {
+		if slot == 0 || rc.inTransit(l, slot) || rc.leftToFlashOffer(l, slot) {
 			continue // deleted since, or already in transit
 		}
 		e := rc.idx.Entry(slot)

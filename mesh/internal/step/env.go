@@ -72,7 +72,7 @@ func (env *Env) Features() uint64 {
 		return frame.FeatureSwarm // a USB drive takes what fits and is soon gone, so it is not invited
 	}
 	var all uint64 = frame.FeatureDirect | frame.FeatureGather | frame.FeatureGeneration | frame.FeatureRoute | frame.FeatureRecall | frame.FeatureSwarm |
-		frame.FeatureSeries | frame.FeatureSpare | frame.FeatureFull
+		frame.FeatureSeries | frame.FeatureSpare | frame.FeatureFull | frame.FeatureTimedAck
 	if env.Config.Early && !env.Config.Opsec {
 		all |= frame.FeatureEarly
 	}

@@ -105,19 +105,18 @@ func (tr *Manager) sendPurge(l *link.Link, o *outgoing, e *index.Entry) {
 func (tr *Manager) sendBundle(l *link.Link, o *outgoing, e *index.Entry) {
 	ls := tr.on(l)
 	tr.number(l, o, e)
-	chunk := l.Chunk()
 	o.next = min(ls.hints[o.id], o.size)
 	delete(ls.hints, o.id)
 	if o.next == o.size {
 		o.next = 0
 	}
 	load := step.LoadBundle{ID: o.id, Num: o.num, Age: e.Age(tr.env.Now), Budget: o.give, Offset: o.next}
-	if o.size <= chunk && o.next == 0 {
+	if l.FitsOneFrame(o.size) && o.next == 0 {
 		o.next, load.End = o.size, o.size
 		l.SendCounted(nil, load, o.size, link.Stream{Num: o.num})
 		return
 	}
-	load.Begin, load.End = true, min(o.next+chunk, o.size)
+	load.Begin, load.End = true, min(o.next+l.Chunk(), o.size)
 	l.SendCounted(nil, load, load.End-load.Offset, link.Stream{Num: o.num})
 	o.next = load.End
 	if o.next < o.size {
@@ -173,7 +172,7 @@ func (tr *Manager) Unsent(l *link.Link, num uint64, gone bool) (retry bool) {
 // should retry any transfer.
 func (tr *Manager) ReceivedAck(l *link.Link, f frame.Ack) (retry bool) {
 	ls := tr.on(l)
-	l.Credit(f.Got)
+	l.Credit(f)
 	l.Dirty = true
 	for _, run := range f.Runs {
 		if run.First+run.Count > ls.num+1 {

@@ -1,0 +1,51 @@
+package link
+
+import (
+	"time"
+
+	"outrider/mesh/internal/step"
+)
+
+const (
+	MinRate = 64 // bytes per second, whatever was measured
+
+	// rateSpan is the least time under load that a rate is measured over. Acknowledgements come in
+	// bursts, which alone would look like a link as fast as the processor.
+	rateSpan      = 100 * time.Millisecond
+	rateSmoothing = 8 // samples
+	rateKnown     = 6 // samples after which the measured rate is trusted
+)
+
+// A rateMeter estimates what a link carries while it has something to send.
+type rateMeter struct {
+	profile        uint64 // bytes per second that the link came with
+	bytesPerSecond uint64 // the same, until there is a sample
+	samples        uint64
+	span           time.Duration // time under load since the last sample
+	spanBytes      uint64        // bytes credited in that time
+	creditedAt     step.Time     // of the last credit
+}
+
+// credited takes the frames of one credit.
+func (r *rateMeter) credited(now step.Time, frames []inflight, roundTrip time.Duration) {
+	took := now.Sub(max(frames[0].at, r.creditedAt))
+	r.creditedAt = now
+	if !frames[len(frames)-1].busy { // the time shows the round trip and the delay of the ACK, not the rate
+		return
+	}
+	if frames[0].behind == 0 {
+		took = max(took-roundTrip, took/8)
+	}
+	r.span += took
+	for _, f := range frames {
+		r.spanBytes += uint64(f.bytes)
+	}
+	if r.span < rateSpan {
+		return
+	}
+	sample := r.spanBytes * 1_000_000 / uint64(r.span.Microseconds())
+	r.samples++
+	weight := min(r.samples, rateSmoothing)
+	r.bytesPerSecond = max(((weight-1)*r.bytesPerSecond+sample)/weight, MinRate)
+	r.span, r.spanBytes = 0, 0
+}

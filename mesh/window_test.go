@@ -1,0 +1,259 @@
+package mesh_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/mesh/meshtest"
+)
+
+// A linkedPair is a sender and the reader of its bundles.
+type linkedPair struct {
+	t      *testing.T
+	a, b   *testNode
+	serial uint64
+}
+
+func newLinkedPair(t *testing.T, first byte) *linkedPair {
+	p := &linkedPair{t: t, a: startNode(t, first, meshtest.NewStore(1), nil), b: startNode(t, 3-first, meshtest.NewStore(2), nil)}
+	p.a.Watch([]identity.Tag{tagOf(8)}, nil)
+	p.b.Watch([]identity.Tag{tagOf(9)}, nil)
+	return p
+}
+
+// await returns a channel that gets the time from now until a node has an event.
+func await[E mesh.Event](t *testing.T, n *testNode, ok func(E) bool) <-chan time.Duration {
+	sub, start, took := n.Events(), time.Now(), make(chan time.Duration, 1)
+	go func() {
+		defer sub.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		for {
+			ev, err := sub.Next(ctx)
+			if e, is := ev.(E); err != nil || is && ok(e) {
+				took <- time.Since(start)
+				return
+			}
+		}
+	}()
+	return took
+}
+
+// flash sends a FLASH from a to b.
+func (p *linkedPair) flash() <-chan time.Duration { return p.flashTo(p.a, p.b, tagOf(9)) }
+
+// flashBack sends a FLASH from b to a.
+func (p *linkedPair) flashBack() <-chan time.Duration { return p.flashTo(p.b, p.a, tagOf(8)) }
+
+func (p *linkedPair) flashTo(from, to *testNode, tag identity.Tag) <-chan time.Duration {
+	p.serial++
+	msg, _ := makeBundle(p.t, tag, p.serial, 300, bundle.Flash)
+	took := await(p.t, to, func(e mesh.Arrived) bool { return e.ID == msg.ID() })
+	submit(p.t, from, msg)
+	return took
+}
+
+// file sends a file from a to b.
+func (p *linkedPair) file(size int) <-chan time.Duration { return p.fileTo(p.a, p.b, tagOf(9), size) }
+
+func (p *linkedPair) fileTo(from, to *testNode, tag identity.Tag, size int) <-chan time.Duration {
+	p.serial++
+	data := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(p.serial)}).Read(data)
+	d := from.store.PutBlob(data)
+	payload, err := d.MarshalBinary()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	msg, err := bundle.New(bundle.Header{Version: 1, Tag: tag, Lifetime: time.Hour, Kind: bundle.KindBlob}, payload, 0)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	took := await(p.t, to, func(e mesh.BlobComplete) bool { return e.Root == d.Root })
+	submit(p.t, from, msg)
+	return took
+}
+
+// flashesUntil sends FLASH both ways until a file is complete. It returns the file's time and the p95 of FLASH.
+func (p *linkedPair) flashesUntil(file <-chan time.Duration) (took, p95 time.Duration) {
+	var flashes []<-chan time.Duration
+	for took == 0 {
+		select {
+		case took = <-file:
+		case <-time.After(2300 * time.Millisecond):
+			flashes = append(flashes, p.flash(), p.flashBack())
+		}
+	}
+	delays := []time.Duration{0} // the file may be complete before the first FLASH
+	for _, f := range flashes {
+		delays = append(delays, <-f)
+	}
+	slices.Sort(delays)
+	return took, delays[(len(flashes)*95+99)/100]
+}
+
+// testedMedia returns named media, and those of WINDOW_SEEDS seeds.
+func testedMedia() []medium {
+	media := []medium{
+		{bps: 256_000, delay: 5 * time.Millisecond, slot: 40 * time.Millisecond, slots: 2},
+		{bps: 64_000, delay: 5 * time.Millisecond, slot: 40 * time.Millisecond, slots: 4},
+		{bps: 2_000_000, delay: 320 * time.Millisecond},
+		{bps: 256_000, delay: 320 * time.Millisecond},
+	}
+	seeds, err := strconv.Atoi(os.Getenv("WINDOW_SEEDS"))
+	if err != nil {
+		seeds = 8
+	}
+	for seed := range seeds {
+		media = append(media, drawMedium(rand.New(rand.NewPCG(uint64(seed), 79))))
+	}
+	return media
+}
+
+func TestFlashOvertakesAFileThatFillsTheLink(t *testing.T) {
+	for i, m := range testedMedia() {
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLinkedPair(t, 1+byte(i%2))
+				m.connect(t, p.a, p.b)
+				const settled = fadePeriod * time.Second
+				time.Sleep(settled / 2)
+				alone := <-p.flash()
+				time.Sleep(settled/2 - alone)
+				size := m.bps / 8 * 20
+				took, p95 := p.flashesUntil(p.file(size))
+
+				// A new TCP connection needs a round trip to open, and one for each doubling of its window.
+				best := m.transmitted(settled, size) - settled + m.roundTrip()
+				for window := 14_000; window < m.bps/8*int(m.roundTrip()/time.Millisecond)/1000; window *= 2 {
+					best += m.roundTrip()
+				}
+				share := 100 * best / took
+				t.Logf("%v: FLASH alone %v, p95 beside the file %v; file at %d %%", m, alone, p95, share)
+				if p95 > alone+time.Second {
+					t.Errorf("FLASH p95 is %v, want at most 1 s more than %v", p95, alone)
+				}
+				if share < 85 {
+					t.Errorf("file took %v, want at least 85 %% of the speed of %v", took, best)
+				}
+				if stalls := p.a.Status().Counters.Stalls + p.b.Status().Counters.Stalls; stalls > 0 {
+					t.Errorf("%d links were closed as stalled, want none", stalls)
+				}
+			})
+		})
+	}
+}
+
+func TestFlashGoesBeforeAFileAfterAReconnection(t *testing.T) {
+	for i, m := range testedMedia()[:4] {
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLinkedPair(t, 1+byte(i%2))
+				var cut func()
+				// reconnect returns the slowest of the FLASH that were written, among other mail, during an outage.
+				reconnect := func() time.Duration {
+					for range 100 {
+						p.serial++
+						msg, _ := makeBundle(t, tagOf(9), p.serial, 100, bundle.Routine)
+						submit(t, p.a, msg)
+					}
+					there, back := p.flash(), p.flashBack()
+					cut = m.connect(t, p.a, p.b)
+					return max(<-there, <-back)
+				}
+				alone := reconnect()
+				time.Sleep(time.Minute)
+				p.file(m.bps / 8 * 30)
+				time.Sleep(5 * time.Second)
+				cut()
+				beside := reconnect()
+				t.Logf("%v: FLASH alone %v, beside the file %v", m, alone, beside)
+				if beside > alone+time.Second {
+					t.Errorf("FLASH took %v beside the file, want at most 1 s more than %v", beside, alone)
+				}
+			})
+		})
+	}
+}
+
+// A window that shrinks whenever credit is late would starve where the delay is not its own.
+func TestFileKeepsItsRateWhenTheDelayHasAnotherCause(t *testing.T) {
+	const size = 7_500_000 // a minute
+	link := medium{bps: 1_000_000, delay: 5 * time.Millisecond}
+	best := link.transmitted(0, size)
+	longer := func(detour time.Duration) medium {
+		m := link
+		m.detourFrom, m.detour = 5*time.Second, detour
+		return m
+	}
+	for name, c := range map[string]struct {
+		medium
+		bothWays bool
+	}{
+		"a slightly longer path": {medium: longer(170 * time.Millisecond)},
+		"a satellite hop":        {medium: longer(320 * time.Millisecond)},
+		"a file the other way":   {medium: link, bothWays: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLinkedPair(t, 1)
+				c.connect(t, p.a, p.b)
+				files := []<-chan time.Duration{p.file(size)}
+				if c.bothWays {
+					time.Sleep(5 * time.Second)
+					files = append(files, p.fileTo(p.b, p.a, tagOf(8), size))
+				}
+				for _, file := range files {
+					took, p95 := p.flashesUntil(file)
+					if most := c.roundTrip()/2 + c.detour + time.Second; p95 > most {
+						t.Errorf("FLASH p95 is %v, want at most %v", p95, most)
+					}
+					t.Logf("file at %d %%, FLASH p95 %v", 100*best/took, p95)
+					if took > best*3/2 {
+						t.Errorf("file took %v, want at most half as much again as %v", took, best)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Without FLASH, files have the larger window of slow links.
+func TestFileAloneKeepsItsRateOnALongerPath(t *testing.T) {
+	for _, detour := range []time.Duration{170 * time.Millisecond, 320 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			const size = 7_500_000
+			m := medium{bps: 1_000_000, delay: 5 * time.Millisecond, detourFrom: 5 * time.Second, detour: detour}
+			p := newLinkedPair(t, 1)
+			m.connect(t, p.a, p.b)
+			if took, best := <-p.file(size), m.transmitted(0, size); took > best*5/4 {
+				t.Errorf("with %v more delay the file took %v, want at most a quarter more than %v", detour, took, best)
+			}
+		})
+	}
+}
+
+func TestWindowGrowsToALANAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 4 << 20
+		m := medium{bps: 1_000_000_000, delay: 200 * time.Microsecond}
+		p := newLinkedPair(t, 1)
+		m.connect(t, p.a, p.b)
+		for _, pause := range []time.Duration{time.Second, time.Hour / 2} {
+			time.Sleep(pause)
+			best := m.transmitted(0, size)
+			if took := <-p.file(size); took > 2*best {
+				t.Errorf("after a pause of %v the file took %v, want at most twice %v", pause, took, best)
+			}
+		}
+	})
+}
