@@ -15,6 +15,9 @@ const (
 	FrameOverhead = 64              // estimated bytes of a frame besides its payload
 )
 
+// maxWideRate is the rate in bytes per second from which the measured window has large pieces itself.
+const maxWideRate = 125_000
+
 // arqPieces may be in flight on a transport that retransmits, where one lost packet delays
 // the credit for later pieces.
 const arqPieces = 7
@@ -46,7 +49,7 @@ func (l *Link) FitsOneFrame(n int) bool {
 }
 
 // PerFrame returns how many items of n bytes fit into one counted frame.
-func (l *Link) PerFrame(n int) int { return min(max(l.Chunk()/n, 16), frame.MaxBatch) }
+func (l *Link) PerFrame(n int) int { return min(max(min(l.limit.bytes, maxChunk)/n, 16), frame.MaxBatch) }
 
 // DecayWindow shrinks a window that was not used for a while. Call it before sending.
 func (l *Link) DecayWindow() { l.limit.decay(l.env.Now) }
@@ -64,7 +67,8 @@ func (l *Link) wideWindow(now step.Time) (piece, window int, ok bool) {
 	if l.arq {
 		window += (arqPieces - 2) * piece
 	}
-	allowed := l.wide && now >= l.flashUntil && now >= l.yield.until && !l.limit.delay.draining
+	slow := l.rate.bytesPerSecond < maxWideRate || l.arq
+	allowed := l.wide && slow && now >= l.flashUntil && now >= l.yield.until && !l.limit.delay.draining
 	return piece, window, allowed && window > l.limit.bytes
 }
 
@@ -79,8 +83,8 @@ func (l *Link) LeafRoom(now step.Time) (piece int, room bool) {
 // HasRoomForLeaf reports whether a whole leaf may be sent now. An unmeasured link takes one,
 // because its window cannot grow otherwise.
 func (l *Link) HasRoomForLeaf() bool {
-	slow := l.limit.current() < initialLimit || l.env.Now < l.yield.until
-	return !slow && l.inflight < l.limit.bytes
+	slow := l.limit.bytes < initialLimit || l.env.Now < l.yield.until
+	return !slow && l.inflight < l.limit.current()
 }
 
 // Prefetch returns how many requested leaves may be outstanding when the next run is requested,
