@@ -66,9 +66,7 @@ func newLink(c *conn, s stream, r *bufio.Reader) *link {
 func (k *link) start() {
 	k.stream.Count()
 	k.conn.layer.wg.Go(k.read)
-	if p := k.conn.profile; p.Silence > 0 && k.info.Class == p.Class { // a peer on a radio may be silent for longer
-		k.conn.EndSilent(p.Silence)
-	}
+	k.followRoundTrip()
 	if d := k.conn.profile.IdleClose; d > 0 {
 		k.idleMu.Lock()
 		k.idle = time.AfterFunc(d, k.closeIdle)

@@ -18,7 +18,7 @@ type Profile struct {
 	KeepAlive    time.Duration // between probes of a quiet connection
 	KeepAliveTCP time.Duration // the same over TCP, if that is longer
 	IdleClose    time.Duration // a link without frames for so long is closed, 0 for never
-	Silence      time.Duration // nothing at all comes back from a peer for so long after a frame, and the link ends; 0 for never
+	Silence      time.Duration // nothing at all comes back from a peer for so long after a frame, and the link ends; a long round trip lengthens it; 0 for never
 
 	SendBuffer int // bytes, SO_SNDBUF; 0 leaves it to the kernel
 	Unsent     int // bytes Send may leave above the socket, and the socket above the wire

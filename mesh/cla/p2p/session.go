@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-yamux/v5"
@@ -26,6 +27,7 @@ type session interface {
 	Admitted()             // lifts what a stranger is limited to
 	// Heard counts the packets that came from the peer, if that is known here.
 	Heard() (packets uint64, known bool)
+	RoundTrip() time.Duration // smoothed, 0 if unknown
 	// EndSilent ends the connection when the peer acknowledges nothing for so long,
 	// where the kernel can tell, which is where Heard cannot.
 	EndSilent(after time.Duration)
@@ -63,10 +65,20 @@ func (s *tcpSession) Done() <-chan struct{} { return s.CloseChan() }
 func (s *tcpSession) Admitted()             { s.wire.admitted.Store(true) }
 func (s *tcpSession) Heard() (uint64, bool) { return 0, false }
 
+func (s *tcpSession) RoundTrip() (d time.Duration) {
+	s.control(func(raw syscall.RawConn) { d = roundTrip(raw) })
+	return d
+}
+
 func (s *tcpSession) EndSilent(after time.Duration) {
+	s.control(func(raw syscall.RawConn) { endSilent(raw, after) })
+}
+
+// control calls f with the session's socket, if it has one.
+func (s *tcpSession) control(f func(syscall.RawConn)) {
 	if c, ok := s.wire.Conn.(*net.TCPConn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
-			endSilent(raw, after)
+			f(raw)
 		}
 	}
 }
@@ -229,7 +241,8 @@ func (s *quicSession) Admitted()             {}
 func (s *quicSession) Heard() (uint64, bool) { return s.ConnectionStats().PacketsReceived, true }
 func (s *quicSession) Close()                { _ = s.CloseWithError(0, "") }
 
-func (s *quicSession) EndSilent(time.Duration) {}
+func (s *quicSession) RoundTrip() time.Duration { return s.ConnectionStats().SmoothedRTT }
+func (s *quicSession) EndSilent(time.Duration)  {}
 
 func (s *quicSession) Open(ctx context.Context) (stream, error) {
 	st, err := s.OpenStreamSync(ctx)

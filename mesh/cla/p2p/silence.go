@@ -20,13 +20,42 @@ type listener struct {
 	heard uint64      // count of received packets when the first unanswered frame was sent
 	at    time.Time   // when that frame was sent
 	over  bool        // the watchdog has fired or was stopped
+
+	limit   time.Duration // how long the peer may be silent
+	limitAt time.Time     // when that was derived from the round trip
 }
 
-// listen arms the watchdog, which closes the connection if nothing arrives within Profile.Silence.
+const (
+	silenceRoundTrips = 8 // enough for two retransmissions
+	maxSilence        = time.Minute
+	roundTripRefresh  = time.Second
+)
+
+// silenceLimit returns how long a peer may be silent: the profile's time, or longer on a long path.
+func (p Profile) silenceLimit(roundTrip time.Duration) time.Duration {
+	return max(p.Silence, min(silenceRoundTrips*roundTrip, maxSilence))
+}
+
+// followRoundTrip adapts the limit of the watchdog, and that of the kernel, to the round trip.
+func (k *link) followRoundTrip() {
+	p, s := k.conn.profile, &k.silence
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.Silence == 0 || time.Since(s.limitAt) < roundTripRefresh {
+		return
+	}
+	before := s.limit
+	s.limit, s.limitAt = p.silenceLimit(k.conn.RoundTrip()), time.Now()
+	if s.limit != before && k.info.Class == p.Class { // a peer on a radio may be silent for longer
+		k.conn.EndSilent(s.limit)
+	}
+}
+
+// listen arms the watchdog, which closes the connection if nothing arrives within its limit.
 func (k *link) listen() {
-	limit := k.conn.profile.Silence
+	k.followRoundTrip()
 	heard, known := k.conn.Heard()
-	if limit == 0 || !known {
+	if k.conn.profile.Silence == 0 || !known {
 		return
 	}
 	s := &k.silence
@@ -36,7 +65,7 @@ func (k *link) listen() {
 		s.heard, s.at = heard, time.Now()
 	}
 	if s.timer == nil && !s.over {
-		s.timer = time.AfterFunc(limit, k.judgeSilence)
+		s.timer = time.AfterFunc(s.limit, k.judgeSilence)
 	}
 }
 
@@ -58,7 +87,7 @@ func (k *link) silent() bool {
 	s := &k.silence
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := k.conn.profile.Silence - time.Since(s.at)
+	left := s.limit - time.Since(s.at)
 	switch {
 	case s.over:
 	case heard != s.heard:

@@ -86,3 +86,16 @@ func TestPlacesForTheExpected(t *testing.T) {
 	admitted(t, n, maxCallers+2)
 	n.next(t)
 }
+
+func TestSilenceLimitFollowsTheRoundTrip(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]time.Duration{
+		0:                      6 * time.Second,
+		640 * time.Millisecond: 6 * time.Second,
+		3 * time.Second:        24 * time.Second,
+		time.Hour:              time.Minute,
+	} {
+		if got := ProfileOf(cla.LAN).silenceLimit(roundTrip); got != want {
+			t.Errorf("limit at a round trip of %v = %v, want %v", roundTrip, got, want)
+		}
+	}
+}

@@ -51,6 +51,15 @@ func endSilent(c syscall.RawConn, d time.Duration) {
 	})
 }
 
+func roundTrip(c syscall.RawConn) (d time.Duration) {
+	_ = c.Control(func(fd uintptr) {
+		if i, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			d = time.Duration(i.Rtt) * time.Microsecond
+		}
+	})
+	return d
+}
+
 func losses(c syscall.RawConn) (l cla.Losses) {
 	_ = c.Control(func(fd uintptr) {
 		if i, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {

@@ -19,4 +19,6 @@ func endSilent(syscall.RawConn, time.Duration) {}
 
 func (p Profile) tuneLane(_, _ string, _ syscall.RawConn) error { return nil }
 
+func roundTrip(syscall.RawConn) time.Duration { return 0 }
+
 func losses(syscall.RawConn) cla.Losses { return cla.Losses{} }
