@@ -239,7 +239,7 @@ type Neighbour struct {
 	Class        cla.Class
 	Addr         string
 	Dialled      bool
-	Rate         uint64 // bytes per second, measured
+	Rate         uint64 // bytes per second
 	Queued       int    // bundles that wait
 	InFlight     int    // bytes
 	Unanswered   int    // bundles and purge records that were sent
@@ -247,13 +247,14 @@ type Neighbour struct {
 	Sent, Faults int
 	Tx, Rx       uint64 // bytes on the link
 	Link         LinkID
+	RateMeasured bool // Rate comes from traffic that filled the link, rather than from its profile
 }
 
 // Neighbours lists the nodes in contact.
 func (m *Machine) Neighbours() (list []Neighbour) {
 	for l := range m.links.Ready() {
 		n := Neighbour{
-			Peer: l.Peer.ID, Class: l.Info.Class, Addr: l.Info.Addr, Dialled: l.Info.Dialled, Rate: l.BytesPerSecond(),
+			Peer: l.Peer.ID, Class: l.Info.Class, Addr: l.Info.Addr, Dialled: l.Info.Dialled, Rate: l.BytesPerSecond(), RateMeasured: l.RateMeasured(),
 			InFlight: l.BytesInFlight(), Queued: m.outbox.Len(l), InSync: m.reconciler.InSync(l), Faults: l.FaultCount(), Link: l.ID,
 		}
 		n.Sent, n.Unanswered = m.transfer.Counts(l)

@@ -73,16 +73,28 @@ func (m medium) roundTrip() time.Duration {
 
 // connect links two nodes until the returned function is called.
 func (m medium) connect(t testing.TB, a, b *testNode) (cut func()) {
+	return m.connectThrough(t, &transmitter{start: time.Now()}, a, b)
+}
+
+// A transmitter is the queue of a radio, which several links may share.
+type transmitter struct {
+	start time.Time
+	mu    sync.Mutex
+	free  time.Duration // since the start, when the queue will be empty
+}
+
+// connectThrough is connect with a given transmitter for a.
+func (m medium) connectThrough(t testing.TB, radio *transmitter, a, b *testNode) (cut func()) {
 	closed := make(chan struct{})
 	end := sync.OnceFunc(func() { close(closed) })
 	there, back := make(chan flight, 1<<16), make(chan flight, 1<<16)
 	var wg sync.WaitGroup
 	serve := func(n *testNode, l *mediumLink) {
-		l.medium, l.start, l.closed, l.end = m, time.Now(), closed, end
+		l.medium, l.closed, l.end = m, closed, end
 		wg.Go(func() { _ = n.AddLink(context.Background(), l) })
 	}
-	serve(a, &mediumLink{peer: b.id, out: there, in: back})
-	serve(b, &mediumLink{peer: a.id, out: back, in: there, slotIndex: 1})
+	serve(a, &mediumLink{transmitter: radio, peer: b.id, out: there, in: back})
+	serve(b, &mediumLink{transmitter: &transmitter{start: radio.start}, peer: a.id, out: back, in: there, slotIndex: 1})
 	cut = func() {
 		end()
 		wg.Wait()
@@ -99,10 +111,9 @@ type flight struct {
 // A mediumLink is one end of a link over a medium.
 type mediumLink struct {
 	medium
+	*transmitter
 	peer      identity.NodeID
 	slotIndex int
-	start     time.Time
-	free      time.Duration // when the transmitter has emptied its queue
 	out, in   chan flight
 	closed    chan struct{}
 	end       func()
@@ -121,9 +132,12 @@ func (l *mediumLink) Close() error {
 }
 
 func (l *mediumLink) Send(_ context.Context, frame []byte) error {
-	l.free = l.transmitted(max(l.free, time.Since(l.start)), len(frame))
-	arrival := l.free + l.delay
-	if l.free >= l.detourFrom {
+	l.mu.Lock()
+	left := l.transmitted(max(l.free, time.Since(l.start)), len(frame))
+	l.free = left
+	l.mu.Unlock()
+	arrival := left + l.delay
+	if left >= l.detourFrom {
 		arrival += l.detour
 	}
 	if cycle := l.slot * time.Duration(l.slots); cycle > 0 {

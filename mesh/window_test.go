@@ -257,3 +257,56 @@ func TestWindowGrowsToALANAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// The links of a node share its radio, so together they may queue no more than one alone.
+func TestFlashOvertakesFilesForSeveralNeighbours(t *testing.T) {
+	for i, m := range testedMedia()[:4] {
+		t.Run(strconv.Itoa(i), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLinkedPair(t, 1)
+				radio := &transmitter{start: time.Now()}
+				m.connectThrough(t, radio, p.a, p.b)
+				var others []*testNode
+				for id := byte(3); id <= 5; id++ {
+					n := startNode(t, id, meshtest.NewStore(uint64(id)), nil)
+					n.Watch([]identity.Tag{tagOf(10 + id)}, nil)
+					m.connectThrough(t, radio, p.a, n)
+					others = append(others, n)
+				}
+				time.Sleep(10 * time.Second)
+				alone := <-p.flash()
+				time.Sleep(10 * time.Minute) // files have their larger window again
+				var last <-chan time.Duration
+				for i, n := range others {
+					last = p.fileTo(p.a, n, tagOf(13+byte(i)), m.bps/8*30)
+					time.Sleep(5 * time.Second)
+				}
+				took, p95 := p.flashesUntil(last)
+				t.Logf("%v: FLASH alone %v, p95 beside the files %v; last file %v", m, alone, p95, took)
+				if p95 > alone+time.Second {
+					t.Errorf("FLASH p95 is %v, want at most 1 s more than %v", p95, alone)
+				}
+			})
+		})
+	}
+}
+
+// A link that came as a LAN is used as one only while traffic bears that out.
+func TestTrafficCorrectsTheRateOfALink(t *testing.T) {
+	for _, m := range testedMedia() {
+		m.fade = 0
+		synctest.Test(t, func(t *testing.T) {
+			p := newLinkedPair(t, 1)
+			m.connect(t, p.a, p.b)
+			<-p.flash()
+			if n := p.a.Neighbours()[0]; n.RateMeasured {
+				t.Errorf("%v: one message measured %d B/s, want no measurement", m, n.Rate)
+			}
+			<-p.file(m.bps / 8 * 20)
+			n, want := p.a.Neighbours()[0], uint64(m.bps/8)
+			if !n.RateMeasured || n.Rate < want*2/3 || n.Rate > want*4/3 {
+				t.Errorf("%v: rate is %d B/s (measured: %v), want within a third of %d", m, n.Rate, n.RateMeasured, want)
+			}
+		})
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"maps"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/step"
@@ -137,7 +136,7 @@ func (fs *Table) Wake() {
 func (fs *Table) announceIfDue(l *link.Link, st *file) {
 	ls := fs.on(l)
 	gap := announceSlow
-	if l.Info.Class == cla.LAN || st.have.Full() {
+	if l.Fast() || st.have.Full() {
 		gap = announceFast
 	}
 	if due := ls.announcedAt.Add(gap); fs.env.Now < due && ls.announcedAt > 0 && !st.have.Full() {

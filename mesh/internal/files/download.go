@@ -262,7 +262,7 @@ func (fs *Table) ExpireRequests() {
 			continue
 		}
 		fs.links.ExpectReply(l)
-		if fs.env.Now.Sub(fs.on(l).moved) < link.RequestTimeout(l.Info.Class) {
+		if fs.env.Now.Sub(fs.on(l).moved) < l.Timing.Request {
 			continue
 		}
 		fs.on(l).moved = fs.env.Now

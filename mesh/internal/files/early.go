@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/link"
@@ -21,7 +20,7 @@ type earlyUpload struct {
 }
 
 func takesEarly(l *link.Link) bool {
-	return l != nil && l.Ready && l.Info.Class == cla.LAN && l.Supports(frame.FeatureEarly)
+	return l != nil && l.Ready && l.Fast() && l.Supports(frame.FeatureEarly)
 }
 
 // BeginEarly chooses a neighbour that serves one of the tags. num is 0 if there is none.

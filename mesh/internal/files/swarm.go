@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/link"
@@ -20,9 +19,6 @@ import (
 
 // banFor is how long a neighbour that sent corrupt data is not asked for that file.
 const banFor = time.Hour
-
-// redirectTimeout is how long the target of a redirect may make no progress.
-var redirectTimeout = map[cla.Class]time.Duration{cla.LAN: 5 * time.Second, cla.WiFi: 30 * time.Second, cla.Radio: 2 * time.Minute}
 
 // A redirect names the link to download a group from, or any link if to is 0.
 type redirect struct {
@@ -106,7 +102,7 @@ func (fs *Table) receivedElse(l *link.Link, f frame.BlobElse) {
 		}
 	}
 	st.referred[p.group] = r
-	fs.next = min(fs.next, fs.env.Now.Add(redirectTimeout[cla.LAN]))
+	fs.next = min(fs.next, fs.env.Now.Add(link.MinRedirect))
 }
 
 // redirectedFrom reports whether a group is to come from another link than l.
@@ -124,7 +120,7 @@ func (fs *Table) expireRedirects(st *file) {
 		if st.have.NextMissing(first) >= end {
 			delete(st.referred, group)
 		} else if l != nil {
-			due := max(r.at, fs.on(l).activeAt).Add(redirectTimeout[l.Info.Class])
+			due := max(r.at, fs.on(l).activeAt).Add(l.Timing.Redirect)
 			fs.on(l).idle = fs.on(l).idle || fs.env.Now >= due
 			if fs.on(l).idle ||
 				fs.on(l).theirSchedule[st.desc.Root].Held || !fs.mayDownload(l, st) {

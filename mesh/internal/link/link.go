@@ -66,41 +66,6 @@ type Link struct {
 	notBefore step.Time
 }
 
-// Timing holds the timeouts and initial estimates of a class of links.
-type Timing struct {
-	Settle     time.Duration // quiet time before roots are compared again
-	Stall      time.Duration // without progress, after which a link is closed
-	Credit     time.Duration // longest that received frames stay unacknowledged
-	OfferDelay time.Duration // for offers on a redundant link, so that pushed copies arrive first
-	rate       uint64        // bytes per second assumed at first
-	AckEvery   uint64        // frames
-}
-
-var timings = map[cla.Class]Timing{
-	cla.LAN:   {Settle: time.Second, Stall: 30 * time.Second, Credit: 50 * time.Millisecond, rate: 12_500_000, AckEvery: 8},
-	cla.WiFi:  {Settle: 5 * time.Second, Stall: time.Minute, Credit: 100 * time.Millisecond, OfferDelay: time.Second, rate: 25_000, AckEvery: 1},
-	cla.Radio: {Settle: time.Minute, Stall: 5 * time.Minute, Credit: 500 * time.Millisecond, OfferDelay: 10 * time.Second, rate: 2_400, AckEvery: 1},
-}
-
-// A link's timeouts are at least so many round trips.
-const (
-	settleRoundTrips = 2
-	stallRoundTrips  = 16
-	longestRoundTrip = time.Minute // that counts, so that a neighbour cannot lengthen them at will
-)
-
-// timingOf returns the timeouts of a class, lengthened for a round trip.
-func timingOf(c cla.Class, roundTrip time.Duration) Timing {
-	t, ok := timings[c]
-	if !ok {
-		t = timings[cla.WiFi]
-	}
-	roundTrip = min(roundTrip, longestRoundTrip)
-	t.Settle = max(t.Settle, settleRoundTrips*roundTrip)
-	t.Stall = max(t.Stall, stallRoundTrips*roundTrip)
-	return t
-}
-
 // newLink returns a link that waits for the neighbour's STATE.
 func newLink(e *step.Env, id step.LinkID, slot int, p *Peer, info cla.Info) *Link {
 	timing := timingOf(info.Class, 0)
@@ -110,7 +75,7 @@ func newLink(e *step.Env, id step.LinkID, slot int, p *Peer, info cla.Info) *Lin
 	}
 	return &Link{
 		env: e, began: e.Now, ID: id, Slot: slot, Bit: 1 << slot, Peer: p, Info: info, Timing: timing,
-		limit: newLimit(e.Now, min(rate, timing.rate)), rate: rateMeter{profile: rate, bytesPerSecond: rate},
+		limit: newLimit(e.Now, min(rate, timing.rate)), rate: rateMeter{profile: rate, bytesPerSecond: rate, fast: info.Class == cla.LAN},
 		creditAt: step.Never, progress: e.Now, backoff: timing.Settle,
 	}
 }
@@ -229,11 +194,3 @@ func (l *Link) EndBackoffIn(d time.Duration) { l.notBefore = min(l.notBefore, l.
 
 // BackoffEnd returns the earliest time of the next reconciliation.
 func (l *Link) BackoffEnd() step.Time { return l.notBefore }
-
-// RequestTimeout returns how long a neighbour may take to deliver before another one is asked.
-func RequestTimeout(c cla.Class) time.Duration {
-	if c == cla.Radio {
-		return 30 * time.Minute
-	}
-	return 2 * time.Minute
-}

@@ -14,6 +14,10 @@ const (
 	rateSpan      = 100 * time.Millisecond
 	rateSmoothing = 8 // samples
 	rateKnown     = 6 // samples after which the measured rate is trusted
+
+	// fastRate is the rate in bytes per second from which a spare copy costs less than the round trip
+	// of an offer. It lies above satellite hops and narrowband mesh radios.
+	fastRate = 500_000
 )
 
 // A rateMeter estimates what a link carries while it has something to send.
@@ -24,7 +28,11 @@ type rateMeter struct {
 	span           time.Duration // time under load since the last sample
 	spanBytes      uint64        // bytes credited in that time
 	creditedAt     step.Time     // of the last credit
+	fast           bool          // by the link's class, until the rate is measured
 }
+
+// measured reports whether traffic has loaded the link for long enough to show its rate.
+func (r *rateMeter) measured() bool { return r.samples >= rateKnown }
 
 // credited takes the frames of one credit.
 func (r *rateMeter) credited(now step.Time, frames []inflight, roundTrip time.Duration) {
@@ -48,4 +56,7 @@ func (r *rateMeter) credited(now step.Time, frames []inflight, roundTrip time.Du
 	weight := min(r.samples, rateSmoothing)
 	r.bytesPerSecond = max(((weight-1)*r.bytesPerSecond+sample)/weight, MinRate)
 	r.span, r.spanBytes = 0, 0
+	if r.measured() {
+		r.fast = r.bytesPerSecond >= fastRate
+	}
 }

@@ -126,7 +126,7 @@ func (t *Table) BitsOf(p *Peer) (bits uint64) {
 
 // ExpectReply schedules a timeout check for a request sent on l. Bundles and files share the timer.
 func (t *Table) ExpectReply(l *Link) {
-	t.overdue = min(t.overdue, t.env.Now.Add(RequestTimeout(l.Info.Class)/4))
+	t.overdue = min(t.overdue, t.env.Now.Add(l.Timing.Request/4))
 }
 
 // NextAlarm returns the time of the next timeout check.

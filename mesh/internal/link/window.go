@@ -49,7 +49,9 @@ func (l *Link) FitsOneFrame(n int) bool {
 }
 
 // PerFrame returns how many items of n bytes fit into one counted frame.
-func (l *Link) PerFrame(n int) int { return min(max(min(l.limit.bytes, maxChunk)/n, 16), frame.MaxBatch) }
+func (l *Link) PerFrame(n int) int {
+	return min(max(min(l.limit.bytes, maxChunk)/n, 16), frame.MaxBatch)
+}
 
 // DecayWindow shrinks a window that was not used for a while. Call it before sending.
 func (l *Link) DecayWindow() { l.limit.decay(l.env.Now) }
@@ -155,7 +157,7 @@ func (l *Link) Credit(ack frame.Ack) {
 		l.release(f)
 	}
 	l.rate.credited(l.env.Now, list, l.limit.delay.roundTrip.value)
-	fastEnough := l.rate.samples >= rateKnown && l.rate.bytesPerSecond >= swarm.MinWide
+	fastEnough := l.rate.measured() && l.rate.bytesPerSecond >= swarm.MinWide
 	l.wide = fastEnough || l.wide && l.rate.bytesPerSecond >= swarm.MinWide/2
 	l.Timing = timingOf(l.Info.Class, l.limit.delay.roundTrip.value)
 	l.progress = l.env.Now
@@ -170,6 +172,13 @@ func (l *Link) SetARQ(on bool) { l.arq, l.Dirty = on, true }
 
 // BytesPerSecond returns the estimated rate.
 func (l *Link) BytesPerSecond() uint64 { return l.rate.bytesPerSecond }
+
+// RateMeasured reports whether BytesPerSecond comes from traffic, rather than from the link's profile.
+func (l *Link) RateMeasured() bool { return l.rate.measured() }
+
+// Fast reports whether bytes are cheap on the link, as on a LAN. The link's class decides until
+// traffic has shown its rate.
+func (l *Link) Fast() bool { return l.rate.fast }
 
 // BytesInFlight returns how much of the send window is in use.
 func (l *Link) BytesInFlight() int { return l.inflight }

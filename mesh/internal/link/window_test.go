@@ -76,3 +76,24 @@ func TestUnusedWindowReturnsToItsFirstSize(t *testing.T) {
 		t.Errorf("%d bytes in flight after an idle minute, want %d", got, first)
 	}
 }
+
+func TestLinkIsFastOnlyWhileTrafficBearsItOut(t *testing.T) {
+	b := componenttest.New(t, step.Limits{})
+	l := b.Connect(1)
+	if !l.Fast() {
+		t.Fatal("an unmeasured LAN link is not fast, want fast")
+	}
+	for _, c := range []struct {
+		bytesPerSecond int
+		want           bool
+	}{{32_000, false}, {250_000, false}, {5_000_000, true}, {32_000, false}} {
+		for range 100 {
+			took := time.Duration(fill(l)) * time.Second / time.Duration(c.bytesPerSecond)
+			b.Env.Advance(b.Env.Now.Add(took))
+			l.Credit(frame.Ack{Got: l.FramesSent()})
+		}
+		if got := l.Fast(); got != c.want {
+			t.Errorf("Fast() at %d B/s = %v (measured %d B/s), want %v", c.bytesPerSecond, got, l.BytesPerSecond(), c.want)
+		}
+	}
+}

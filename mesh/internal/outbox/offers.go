@@ -94,7 +94,7 @@ const (
 	ScanCursor                     // what arrived since the last contact
 	ScanSpray                      // sprayed bundles, of which the peer may get a replica
 	ScanRecipients                 // sprayed bundles whose tag the peer serves
-	ScanFlash                      // FLASH that arrived since the last contact
+	ScanUrgent                     // FLASH and IMMEDIATE that arrived since the last contact
 )
 
 // AddScan queues a scan. One of the same kind and scope is restarted instead.

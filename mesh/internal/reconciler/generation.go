@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/outbox"
@@ -48,11 +47,11 @@ func (rc *Reconciler) ChangeGeneration(number uint64, salt reconcile.Salt) {
 	if step.GenerationOf(number, salt) == rc.env.Generation {
 		return
 	}
-	before := former{Generation: rc.env.Generation, salt: rc.env.Config.Salt, until: rc.env.Now.Add(link.RequestTimeout(cla.LAN))}
+	before := former{Generation: rc.env.Generation, salt: rc.env.Config.Salt, until: rc.env.Now.Add(link.MinRequest)}
 	for l := range rc.links.All() {
 		rc.stopComparing(l)
 		rc.router.ForgetLeads(l)
-		before.until = max(before.until, rc.env.Now.Add(link.RequestTimeout(l.Info.Class)))
+		before.until = max(before.until, rc.env.Now.Add(l.Timing.Request))
 	}
 	rc.env.SetGeneration(number, salt)
 	before.byShort = rc.idx.Resalt()

@@ -3,7 +3,6 @@ package reconciler
 import (
 	"slices"
 
-	"outrider/mesh/bundle"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -94,8 +93,8 @@ func (rc *Reconciler) matches(l *link.Link, w *outbox.Scan, e *index.Entry) bool
 	switch w.Kind {
 	case outbox.ScanList:
 		return scope == w.Scope && e.Is(index.FlagInSet)
-	case outbox.ScanFlash:
-		return e.State == index.Held && e.Served() == bundle.Flash && e.Is(index.FlagInSet) && e.Has&l.Bit == 0
+	case outbox.ScanUrgent:
+		return isUrgent(e) && e.Is(index.FlagInSet) && e.Has&l.Bit == 0
 	case outbox.ScanCursor:
 		return e.Is(index.FlagInSet) && e.Has&l.Bit == 0
 	}
@@ -216,7 +215,7 @@ func (rc *Reconciler) listed(l *link.Link, f frame.Offer) {
 	}
 	ls.listing[f.Scope] = false
 	for slot, e := range rc.idx.All() {
-		if e.Has&l.Bit == 0 && e.Is(index.FlagInSet) && (e.State == index.Held || e.State == index.Purged) && rc.idx.Scope(e) == f.Scope && !rc.leftToFlashOffer(l, slot) {
+		if e.Has&l.Bit == 0 && e.Is(index.FlagInSet) && (e.State == index.Held || e.State == index.Purged) && rc.idx.Scope(e) == f.Scope && !rc.leftToUrgentOffer(l, slot) {
 			rc.outbox.PushMissing(l, slot)
 		}
 	}
@@ -245,6 +244,7 @@ func (rc *Reconciler) receivedPick(l *link.Link, f frame.Pick) {
 		switch {
 		case e.State == index.Held && e.Has&l.Bit != 0 && rc.idx.Scope(e) == routing.Spray: // on its way since it was offered
 		case f.Bits[i/8]>>(i%8)&1 == 1:
+			rc.on(l).urgent.notePicked(rc.env.Now, r, e)
 			rc.outbox.PickKept(l, r)
 			rc.outbox.PushMissing(l, r.Slot)
 		case rc.outbox.KeptOffered(l, r): // says nothing of its purge record

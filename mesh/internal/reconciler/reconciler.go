@@ -33,7 +33,7 @@ type Reconciler struct {
 
 // linkState is the reconciliation with one neighbour.
 type linkState struct {
-	flashOfferEnd step.Time // until when comparisons leave FLASH to the offer at the start of the link
+	urgent urgentOffer
 
 	sentRoot   [16]byte    // our root as the neighbour knows it
 	syncAt     step.Time   // when to send our root

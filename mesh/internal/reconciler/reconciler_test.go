@@ -4,9 +4,10 @@ import (
 	"slices"
 	"testing"
 
-	"outrider/mesh/cla"
+	"outrider/mesh/bundle"
 	"outrider/mesh/internal/componenttest"
 	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/reconcile"
@@ -15,6 +16,8 @@ import (
 type noTransfers struct{ Transfers }
 
 func (noTransfers) SendOffsets(*link.Link) {}
+
+func (noTransfers) Sending(*link.Link, index.Ref) (sent, left int, ok bool) { return 0, 0, false }
 
 func setup(t *testing.T) (b *componenttest.Base, rc *Reconciler, first, second *link.Link) {
 	b = componenttest.New(t, step.Limits{})
@@ -53,7 +56,7 @@ func TestRequestMovesToTheNextNeighbour(t *testing.T) {
 			b.WantSent(second, frame.Pick{Bits: []byte{0}})
 			switch cause {
 			case "timeout":
-				b.Env.Advance(b.Env.Now.Add(link.RequestTimeout(cla.LAN)))
+				b.Env.Advance(b.Env.Now.Add(link.MinRequest))
 				rc.ExpireRequests()
 			case "link down":
 				b.Links.Remove(first)
@@ -77,5 +80,30 @@ func TestOpenRequestsAreBounded(t *testing.T) {
 	}
 	if len(rc.requests) != maxRequests {
 		t.Errorf("%d open requests, want %d", len(rc.requests), maxRequests)
+	}
+}
+
+// A neighbour declines a bundle that it has requested from another node, which may have left.
+func TestDeclinedUrgentOfferDoesNotHoldTheBundleBack(t *testing.T) {
+	for _, precedence := range []bundle.Precedence{bundle.Immediate, bundle.Flash} {
+		b, rc, l, _ := setup(t)
+		head := componenttest.Head(1, 10)
+		head.Header.Precedence = precedence
+		slot := b.Hold(head)
+		b.Hold(componenttest.Head(2, 10))
+		rc.offerUrgent(l)
+		rc.sendOffer(l)
+		b.WantSent(l, frame.Offer{Num: 1, Last: true, Shorts: []uint64{b.Index.Short(head.ID)}})
+
+		lacking := []uint64{b.Index.Short(head.ID)}
+		rc.resolve(l, nil, lacking)
+		if got := b.Outbox.Len(l); got != 0 {
+			t.Errorf("%v: %d bundles are queued while the offer is open, want 0", precedence, got)
+		}
+		rc.Handle(l, frame.Pick{Num: 1, Bits: []byte{0}})
+		rc.resolve(l, nil, lacking)
+		if !b.Outbox.Contains(l, b.Index.Ref(slot)) {
+			t.Errorf("%v: the declined bundle is not queued, although the neighbour lacks it", precedence)
+		}
 	}
 }

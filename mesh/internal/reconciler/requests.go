@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -32,7 +31,7 @@ func (rc *Reconciler) claim(l *link.Link, short uint64) bool {
 	a, ok := rc.requests[short]
 	if ok {
 		other := rc.links.Get(a.link)
-		if other != nil && (other == l || rc.env.Now.Sub(a.at) < link.RequestTimeout(other.Info.Class)) {
+		if other != nil && (other == l || rc.env.Now.Sub(a.at) < other.Timing.Request) {
 			if other != l {
 				a.others |= l.Bit
 				rc.requests[short] = a
@@ -79,12 +78,12 @@ func (rc *Reconciler) reassignLate() {
 	if rc.env.Now < rc.scanAt {
 		return
 	}
-	rc.scanAt = rc.env.Now.Add(link.RequestTimeout(cla.LAN) / 4)
+	rc.scanAt = rc.env.Now.Add(link.MinRequest / 4)
 	for _, short := range slices.Sorted(maps.Keys(rc.requests)) {
 		a := rc.requests[short]
 		switch l := rc.links.Get(a.link); {
 		case l == nil:
-		case rc.env.Now.Sub(a.at) >= link.RequestTimeout(l.Info.Class):
+		case rc.env.Now.Sub(a.at) >= l.Timing.Request:
 			rc.reassign(short)
 			rc.on(l).sprayUpto = 0 // not all was dealt with: it is offered again in the next contact
 		case a.others != 0:

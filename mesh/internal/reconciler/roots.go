@@ -3,9 +3,7 @@ package reconciler
 import (
 	"time"
 
-	"outrider/mesh/bundle"
 	"outrider/mesh/internal/frame"
-	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/outbox"
 	"outrider/mesh/internal/step"
@@ -19,7 +17,7 @@ func (rc *Reconciler) beginContact(l *link.Link) {
 	met, arrivals := rc.sinceLast(l)
 	byCursor := met && rc.usesCursor(l, arrivals)
 	if ls.rotation.compared && f.Root != ls.sentRoot && !byCursor {
-		rc.offerFlash(l)
+		rc.offerUrgent(l)
 	}
 	switch {
 	case !ls.rotation.compared && l.Supports(frame.FeatureGeneration): // the neighbour will switch soon
@@ -41,26 +39,6 @@ func (rc *Reconciler) beginContact(l *link.Link) {
 	default:
 		rc.checkIn(l, l.Timing.Stall) // the peer begins
 	}
-}
-
-// offerFlash offers FLASH ahead of the comparison, which may take many round trips beside a file.
-func (rc *Reconciler) offerFlash(l *link.Link) {
-	scan := &outbox.Scan{Kind: outbox.ScanFlash}
-	if l.Remote.KnownEpoch == rc.env.Config.Epoch {
-		scan.Since = l.Remote.KnownSeq
-	}
-	rc.outbox.AddScan(l, scan)
-	rc.on(l).flashOfferEnd = rc.env.Now.Add(l.Timing.Stall)
-}
-
-// leftToFlashOffer reports whether offerFlash takes care of an entry, which the first comparison
-// may still show as missing. Later comparisons do not rely on that.
-func (rc *Reconciler) leftToFlashOffer(l *link.Link, slot uint32) bool {
-	e := rc.idx.Entry(slot)
-	if rc.env.Now >= rc.on(l).flashOfferEnd || e.State != index.Held || e.Served() != bundle.Flash {
-		return false
-	}
-	return e.Has&l.Bit != 0 || rc.Offered(l, rc.idx.Ref(slot))
 }
 
 // sinceLast reports whether both ends have valid cursors, and how many entries they have

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"outrider/mesh/bundle"
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -229,7 +228,7 @@ func (rc *Reconciler) resolve(l *link.Link, remote, local []uint64) (want []uint
 	}
 	for _, short := range local {
 		slot := rc.idx.Lookup(short)
-		if slot == 0 || rc.inTransit(l, slot) || rc.leftToFlashOffer(l, slot) {
+		if slot == 0 || rc.inTransit(l, slot) || rc.leftToUrgentOffer(l, slot) {
 			continue // deleted since, or already in transit
 		}
 		e := rc.idx.Entry(slot)
@@ -245,7 +244,7 @@ func (rc *Reconciler) resolve(l *link.Link, remote, local []uint64) (want []uint
 func (rc *Reconciler) supply(l *link.Link, slot uint32) {
 	e := rc.idx.Entry(slot)
 	hurry := e.Served() >= bundle.Immediate || e.Is(index.FlagUrgent) || l.Peer.Serves(rc.tags.Hash(e.Tag))
-	if hurry || l.Info.Class == cla.LAN || !l.Supports(frame.FeatureGather) || rc.links.NumReady() <= 2 || rc.outbox.OffersFull(l) {
+	if hurry || l.Fast() || !l.Supports(frame.FeatureGather) || rc.links.NumReady() <= 2 || rc.outbox.OffersFull(l) {
 		rc.outbox.PushMissing(l, slot)
 		return
 	}

@@ -3,7 +3,6 @@ package reconciler
 import (
 	"time"
 
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -63,10 +62,10 @@ func (rc *Reconciler) turnDelay(l *link.Link) time.Duration {
 	return 0
 }
 
-// delayNextRoot spaces out comparisons on a node with many wireless links. LAN links are
+// delayNextRoot spaces out comparisons on a node with many slow links. Fast links are
 // exempt: there comparisons are cheap, and they repair the spanning tree.
 func (rc *Reconciler) delayNextRoot(l *link.Link) {
-	if l.Info.Class != cla.LAN {
+	if !l.Fast() {
 		rc.on(l).gather.nextRootAt = rc.env.Now.Add(routing.Rest(rc.links.NumReady(), l.Timing.Settle))
 	}
 }

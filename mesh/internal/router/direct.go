@@ -27,8 +27,7 @@ import (
 
 const (
 	maxDirect     = 4096             // unfinished direct deliveries
-	lanWait       = 2 * time.Second  // for a node on a LAN to acknowledge
-	farWait       = 5 * time.Second  // for one on Wi-Fi, or that is being dialled
+	farWait       = 5 * time.Second  // for a node that is being dialled
 	recipientWait = 15 * time.Second // for the recipient to decrypt a bundle that has arrived
 	// giverFirst is how much longer the recipient's node waits than the author's, so that
 	// the author decides when to fall back.
@@ -103,7 +102,7 @@ func (rt *Router) SendDirect(slot uint32, file *blob.Descriptor, nodes []identit
 	if !rt.mayGoDirect(e) || len(nodes) == 0 || rt.files.Scheduled(file) {
 		return
 	}
-	d, wait := &direct{at: rt.idx.Ref(slot)}, lanWait
+	d, wait := &direct{at: rt.idx.Ref(slot)}, link.MinDirect
 	for _, id := range nodes {
 		if id == rt.env.Config.Self {
 			continue
@@ -112,8 +111,10 @@ func (rt *Router) SendDirect(slot uint32, file *blob.Descriptor, nodes []identit
 		if l == nil && !dialled || l != nil && !takesDirect(l) {
 			return
 		}
-		if l == nil || l.Info.Class != cla.LAN {
-			wait = farWait
+		if l == nil {
+			wait = max(wait, farWait)
+		} else {
+			wait = max(wait, l.Timing.Direct)
 		}
 		d.ends = append(d.ends, directEnd{node: id})
 	}
@@ -128,7 +129,7 @@ func (rt *Router) SendDirect(slot uint32, file *blob.Descriptor, nodes []identit
 // ReceiveDirect withholds a received bundle from other neighbours if its sender does.
 func (rt *Router) ReceiveDirect(slot uint32, l *link.Link, h frame.Head) {
 	if rt.mayGoDirect(rt.idx.Entry(slot)) && rt.IsDirect(l, h) {
-		rt.beginDirect(&direct{at: rt.idx.Ref(slot), ends: []directEnd{{node: l.Peer.ID, sent: true, has: true}}}, farWait+giverFirst)
+		rt.beginDirect(&direct{at: rt.idx.Ref(slot), ends: []directEnd{{node: l.Peer.ID, sent: true, has: true}}}, max(farWait, l.Timing.Direct)+giverFirst)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
-	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -28,13 +27,13 @@ func (rt *Router) floodOver(l *link.Link, slot uint32, neighbours int) {
 	full := l.Remote.FreeKiB == 0
 	switch {
 	case l.Supports(frame.FeatureGather):
-		if reads && l.Info.Class == cla.LAN && l.Worth == routing.Useless && e.Served() < bundle.Immediate {
+		if reads && l.Fast() && l.Worth == routing.Useless && e.Served() < bundle.Immediate {
 			reads = !rt.isForRoom(e)
 		}
 		way = routing.Spread(routing.Hop{
 			Served: e.Served(), Urgent: e.Is(index.FlagUrgent), Purge: e.State == index.Purged, Reads: reads, Size: int(e.Size),
-			Neighbours: neighbours, Full: full, Worth: l.Worth, Compared: rt.reconcilesSoon(l), Fat: l.Info.Class == cla.LAN,
-			Spared: l.Info.Class != cla.LAN && !routing.OffersOffTree(neighbours, rt.env.Config.Rand.Uint64),
+			Neighbours: neighbours, Full: full, Worth: l.Worth, Compared: rt.reconcilesSoon(l), Fat: l.Fast(),
+			Spared: !l.Fast() && !routing.OffersOffTree(neighbours, rt.env.Config.Rand.Uint64),
 		})
 	case routing.Push(e.Served(), e.State == index.Purged, reads, int(e.Size), neighbours, full):
 		way = routing.WayPush
@@ -69,7 +68,7 @@ func (rt *Router) forwardsQuery(l *link.Link, f frame.Query) bool {
 		return true
 	case f.Query&wideQuery == 0:
 		return false
-	case f.Query&stuckQuery != 0 || l.Info.Class == cla.LAN || rt.env.Now >= rt.on(l).spare:
+	case f.Query&stuckQuery != 0 || l.Fast() || rt.env.Now >= rt.on(l).spare:
 		return true
 	}
 	return rt.env.Config.Rand.Uint64()%spareOneIn == 0

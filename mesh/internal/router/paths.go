@@ -39,10 +39,6 @@ const (
 	stuckQuery = 2 // the bundle was sent along the path but has not arrived
 )
 
-// queryWaits is how long, by link class, a replica (a copy that this node may hand on) waits
-// for a path before it goes to a relay.
-var queryWaits = map[cla.Class]time.Duration{cla.LAN: time.Second, cla.WiFi: 3 * time.Second, cla.Radio: 20 * time.Second}
-
 // stuckAfter is how long a reachable recipient may lack a bundle. A millisecond per byte is
 // added, since the path may include a slow radio.
 var stuckAfter = map[cla.Class]time.Duration{cla.LAN: time.Minute, cla.WiFi: 10 * time.Minute, cla.Radio: time.Hour}
@@ -250,7 +246,7 @@ func (rt *Router) queryFlow(f flow, slots []uint32) {
 	}
 	e := rt.idx.Entry(slots[i])
 	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
-	if rt.queryWait() == queryWaits[cla.Radio] { // on a radio, a file needs a path's whole lifetime
+	if rt.queryWait() >= link.RadioQuery { // on a radio, a file needs a path's whole lifetime
 		pause = 2 * queryEvery
 	}
 	switch {
@@ -286,7 +282,7 @@ func (q *queryTable) askedLately(now step.Time, f flow) bool {
 // queryWait returns the query timeout of the slowest link.
 func (rt *Router) queryWait() (d time.Duration) {
 	for l := range rt.links.Ready() {
-		d = max(d, queryWaits[l.Info.Class])
+		d = max(d, l.Timing.Query)
 	}
 	return d
 }
