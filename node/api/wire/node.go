@@ -78,6 +78,7 @@ type Link struct {
 	Since     TimeOrNull `json:"since"`
 	TxBytes   uint64     `json:"tx_bytes"`
 	RxBytes   uint64     `json:"rx_bytes"`
+	RateBps   uint64     `json:"rate_bps,omitempty"` // what traffic has achieved on the link; 0 until it has filled it
 	LastHeard TimeOrNull `json:"last_heard"`
 	Blocked   bool       `json:"blocked"`
 }

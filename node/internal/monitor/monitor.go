@@ -175,6 +175,24 @@ func (n *Member) endingKinds() map[string]int {
 	return count
 }
 
+// Links returns the links with the rates that traffic has achieved on them.
+func (n *Member) Links(ctx context.Context) []status.Link {
+	return withRates(n.Reach.Links(ctx), n.Agent.Neighbours())
+}
+
+func withRates(links []status.Link, neighbours []mesh.Neighbour) []status.Link {
+	rates := map[identity.NodeID]uint64{}
+	for _, nb := range neighbours {
+		if nb.RateMeasured {
+			rates[nb.Peer] = 8 * nb.Rate
+		}
+	}
+	for i, l := range links {
+		links[i].RateBps = rates[l.Peer]
+	}
+	return links
+}
+
 // neighbours tells how the nodes in contact stand, which the agent has to find
 // out.
 func (n *Member) neighbours() []mesh.Neighbour {

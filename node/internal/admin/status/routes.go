@@ -45,7 +45,8 @@ func Routes(node Node, chat httpd.Chat, isOldDevice func(*http.Request) bool) (t
 	})
 	t.Handle("GET /v1/links", httpd.Insiders, n.links).Describe(httpd.Doc{
 		Summary: "List links to other nodes", Response: wire.Links{},
-		Text: "Returns `links`, as in `GET /v1/status`.",
+		Text: "Returns `links`, as in `GET /v1/status`. `rate_bps` is the rate in bit/s at which this node has sent over a link " +
+			"that is up. It is absent until traffic has filled the link.",
 	})
 	t.Handle("GET /v1/contacts", httpd.Insiders, n.contacts).Describe(httpd.Doc{
 		Summary: "List contacts with other nodes", Response: wire.Contacts{},
@@ -162,7 +163,7 @@ func linkViews(ls []Link, offset httpd.ClockOffset) []wire.Link {
 func LinkView(l Link, offset httpd.ClockOffset) wire.Link {
 	return wire.Link{
 		Node: l.Peer.String(), Name: l.Name, Addr: l.Addr, Class: l.Class, Up: l.Up, Since: wire.AtOrNull(offset.Shown(l.Since)),
-		TxBytes: l.TxBytes, RxBytes: l.RxBytes, LastHeard: wire.AtOrNull(offset.Shown(l.LastHeard)), Blocked: l.Blocked,
+		TxBytes: l.TxBytes, RxBytes: l.RxBytes, RateBps: l.RateBps, LastHeard: wire.AtOrNull(offset.Shown(l.LastHeard)), Blocked: l.Blocked,
 	}
 }
 

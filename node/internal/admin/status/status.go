@@ -76,6 +76,7 @@ type Link struct {
 	Since     time.Time
 	TxBytes   uint64
 	RxBytes   uint64
+	RateBps   uint64 // achieved by traffic, 0 if unknown
 	LastHeard time.Time
 	Blocked   bool
 }

@@ -52,7 +52,8 @@ func LinksCmd(a *cli.App) *cobra.Command {
 		Use:   "links",
 		Short: "List this node's links and their traffic",
 		Long: `Links lists the links to other nodes with their address, class and byte
-counters.`,
+counters. The class comes from probes or the profile. The rate is what
+this node's traffic has achieved, once it has filled the link.`,
 		Example:     "  outrider node links",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning),
@@ -61,12 +62,19 @@ counters.`,
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/links", nil, &out, func() {
 				rows := [][]string{}
 				for _, p := range out.Links {
-					rows = append(rows, []string{cli.ShortID(p.Node), p.Name, cli.LinkState(p.Up, p.Blocked), p.Class, cli.BytesText(int64(p.TxBytes)), cli.BytesText(int64(p.RxBytes)), p.Addr})
+					rows = append(rows, []string{cli.ShortID(p.Node), p.Name, cli.LinkState(p.Up, p.Blocked), p.Class, cli.BytesText(int64(p.TxBytes)), cli.BytesText(int64(p.RxBytes)), p.Addr, linkRate(p)})
 				}
-				a.TableOr("no link yet", []string{"NODE", "NAME", "STATE", "CLASS", "SENT", "RECEIVED", "ADDRESS"}, rows)
+				a.TableOr("no link yet", []string{"NODE", "NAME", "STATE", "CLASS", "SENT", "RECEIVED", "ADDRESS", "RATE"}, rows)
 			})
 		},
 	}
+}
+
+func linkRate(l wire.Link) string {
+	if l.RateBps == 0 {
+		return "-"
+	}
+	return wire.Channel{RateBps: l.RateBps}.RateText()
 }
 
 func NodeBlockCmd(a *cli.App) *cobra.Command {
