@@ -100,6 +100,7 @@ func (m *Machine) handle(l *link.Link, f Frame, t Token) bool {
 		if m.transfer.ReceivedAck(l, f) {
 			m.reconciler.Recheck(l)
 		}
+		m.links.PauseFilesForProbe(l)
 		return true
 	}
 	return m.transfer.Handle(l, f, t) || m.reconciler.Handle(l, f) || m.router.Handle(l, f) || m.files.Handle(l, f, t, m.router)

@@ -14,6 +14,8 @@ const (
 	// A probe follows when all credit has been late for a time that doubles between these bounds.
 	minLateness = 2 * time.Second
 	maxLateness = time.Minute
+
+	maxDrain = 3 * time.Second // that other links pause for, so that a neighbour cannot stop them by late credit
 )
 
 // A baseline is the time that a frame takes without waiting behind the link's own frames.
@@ -53,6 +55,7 @@ type delayMeter struct {
 	onTimeAt step.Time     // when credit was last on time, or the last probe ended
 	patience time.Duration // for late credit
 	draining bool          // the next frame is to be a probe
+	drainEnd step.Time     // when a drain that has just begun is expected to end, else 0
 }
 
 // queued returns how long a frame has waited. ackTime is frame.Ack.At.
@@ -77,8 +80,16 @@ func (r *delayMeter) noteCredit(now step.Time, f inflight, late bool) {
 		r.patience = minLateness
 	case !r.draining && f.at.Sub(r.onTimeAt) > r.patience:
 		r.draining = true
+		r.drainEnd = now.Add(min(now.Sub(f.at)*5/4, maxDrain)) // the last frame may take longer than this one
 		r.patience = min(2*r.patience, maxLateness)
 	}
+}
+
+// takeDrainEnd returns drainEnd once.
+func (r *delayMeter) takeDrainEnd() step.Time {
+	end := r.drainEnd
+	r.drainEnd = 0
+	return end
 }
 
 // sending reports whether a frame is the probe. If FLASH goes before the window is empty, the probe is dropped.

@@ -12,6 +12,10 @@ const (
 	minQueueing = 300 * time.Millisecond
 	maxQueueing = 500 * time.Millisecond
 
+	// While frames wait less than this share of that time, the limit doubles even at the risk of
+	// queueing for twice the time.
+	emptyQueueShare = 3
+
 	chunksInFlight = 4 // so that the link has something to transmit while credit travels
 
 	minChunk     = 512      // payload bytes of a frame on the slowest link, and the smallest limit
@@ -96,8 +100,12 @@ func (m *limit) credited(now step.Time, f inflight, ackTime, rate uint64) {
 	}
 	// A modem or shaper that takes a burst at once would look like a fast link.
 	plausible := int(min(2*rate*uint64(target.Milliseconds())/1000, maxLimit))
+	headroom := target - took
+	if waited < m.queueing()/emptyQueueShare { // a long path would otherwise take many round trips to fill
+		headroom = max(headroom, min(took, 2*m.queueing()))
+	}
 	if f.busy && m.bytes < plausible {
-		m.bytes = min(m.bytes+scale(f.bytes, target-took, max(took, target-took)), plausible)
+		m.bytes = min(m.bytes+scale(f.bytes, headroom, max(took, headroom)), plausible)
 	}
 }
 

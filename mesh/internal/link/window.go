@@ -76,6 +76,9 @@ func (l *Link) wideWindow(now step.Time) (piece, window int, ok bool) {
 
 // LeafRoom returns the largest piece of a leaf, and whether one may be sent now.
 func (l *Link) LeafRoom(now step.Time) (piece int, room bool) {
+	if now < l.yield.pauseEnd {
+		return l.Chunk(), false
+	}
 	if piece, window, ok := l.wideWindow(now); ok {
 		return piece, l.inflight+piece <= window+len(l.window)*2*FrameOverhead
 	}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"time"
 
 	"outrider/mesh/internal/step"
@@ -17,6 +18,8 @@ type filePacer struct {
 	until step.Time
 	next  step.Time // when a piece may go; 0 if none waits for it
 	rate  uint64    // bytes per second
+
+	pauseEnd step.Time // of a pause for another link's probe; 0 if there is none
 }
 
 // LimitFiles caps files at a rate in bits per second for the next few seconds.
@@ -28,6 +31,20 @@ func (l *Link) LimitFiles(rateBps uint64) {
 		l.yield.next = min(l.yield.next, l.env.Now.Add(time.Second))
 	}
 	l.Dirty = true
+}
+
+// PauseFilesForProbe pauses the files on all other slow links if l has just begun to drain its window.
+// They may share a radio with it, and its probe would take their queue for a longer path.
+func (t *Table) PauseFilesForProbe(l *Link) {
+	end := l.limit.delay.takeDrainEnd()
+	if end == 0 || l.Fast() {
+		return
+	}
+	for other := range t.All() {
+		if other != l && !other.Fast() && other.LeavesInFlight() {
+			other.yield.pauseEnd = max(other.yield.pauseEnd, end)
+		}
+	}
 }
 
 // room narrows what LeafRoom allows.
@@ -45,16 +62,19 @@ func (y *filePacer) sent(now step.Time, bytes int) {
 }
 
 func (y *filePacer) alarm() step.Time {
-	if y.next == 0 {
-		return step.Never
-	}
-	return y.next
+	return min(cmp.Or(y.next, step.Never), cmp.Or(y.pauseEnd, step.Never))
 }
 
 // wake says whether a piece that waited may go now.
 func (y *filePacer) wake(now step.Time) bool {
 	if now < y.alarm() {
 		return false
+	}
+	if now >= y.pauseEnd {
+		y.pauseEnd = 0
+	}
+	if now < y.next {
+		return true
 	}
 	y.next = 0
 	if now < y.until && y.rate < MinRate {
