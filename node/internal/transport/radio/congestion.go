@@ -15,9 +15,10 @@ import (
 // hears that and gets none either knows that the channel is congested, and stops all unicast.
 
 const (
-	longQueue = 1500 * time.Millisecond // an answer that takes longer is late
-	drainSlot = 3 * time.Second         // between the pings of all nodes on a congested channel
-	maxDoubt  = 5 * time.Minute         // the longest that one measurement holds unicast back
+	longQueue  = 1500 * time.Millisecond // an answer that takes longer is late
+	drainSlot  = 3 * time.Second         // between the pings of all nodes on a congested channel
+	maxDoubt   = 5 * time.Minute         // the longest that one measurement holds unicast back
+	otherPings = 3                       // further neighbours that are pinged when a fast verdict is first doubted
 )
 
 // A suspicion is what the measurement in progress has found against a fast verdict.
@@ -59,8 +60,23 @@ func (s *station) watchCongestion(now time.Time) {
 	switch {
 	case v.doubted.IsZero() && (v.late || signs >= 2 || signs == 1 && warned):
 		v.doubted, s.hold = now, now.Add(s.queueTime())
+		if v.unanswered() {
+			s.pingOthers(now)
+		}
 	case !v.doubted.IsZero() && warned && now.Sub(v.doubted) < maxDoubt:
 		s.hold = later(s.hold, now.Add(measureHold/3))
+	}
+}
+
+// pingOthers pings the next neighbours at once. After a move, a mesh radio's route to one neighbour
+// may be stale while the channel is free.
+func (s *station) pingOthers(now time.Time) {
+	for range otherPings {
+		p := s.peers.ask(now, func(p *peer) bool { return s.remote(p) && p.misses < maxMisses && now.Sub(p.asked) > longQueue })
+		if p == nil {
+			return
+		}
+		s.request(p.addr, p.key, now)
 	}
 }
 

@@ -101,3 +101,29 @@ func TestWarningsAloneStopNothing(t *testing.T) {
 		}
 	})
 }
+
+// After a move, a mesh radio's routes to some neighbours are stale for a while. Its broadcasts pass.
+func TestStaleRoutesAreNotTakenForCongestion(t *testing.T) {
+	a := &air{rate: 100e6}
+	a.during(t, func(t *testing.T) {
+		a.start(5)
+		a.await("links", 5*time.Second, isFast)
+		time.Sleep(time.Minute)
+		for move := range 30 {
+			// Node 4 has no route, and warns. Each of the others reaches one neighbour.
+			partner := func(node int) int { return node ^ (1 + move%3) }
+			a.set(func() {
+				a.drops = func(from, to int, dst netip.Addr) bool { return dst == addrOf(to) && to != partner(from) }
+			})
+			for range 30 * time.Second / (100 * time.Millisecond) {
+				time.Sleep(100 * time.Millisecond)
+				a.hosts[4].Recheck(addrOf(50))
+				for _, h := range a.hosts[:4] {
+					if h.Path(addrOf(50)).Congested {
+						t.Fatalf("after move %d node %d takes the channel for congested, want it to keep its links", move, h.index)
+					}
+				}
+			}
+		}
+	})
+}
