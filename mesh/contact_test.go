@@ -106,7 +106,7 @@ func TestCursorsAndStoreEpochs(t *testing.T) {
 
 // Whatever two nodes hold, one contact makes their sets equal.
 func TestReconciliationOfRandomSets(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(32) {
 		r := newRig(t)
 		a, b := r.node(byte(1+seed%2), nil), r.node(byte(2-seed%2), nil)
 		rnd := rand.New(rand.NewPCG(seed, 5))

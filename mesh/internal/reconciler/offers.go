@@ -247,6 +247,7 @@ func (rc *Reconciler) receivedPick(l *link.Link, f frame.Pick) {
 			rc.on(l).urgent.notePicked(rc.env.Now, r, e)
 			rc.outbox.PickKept(l, r)
 			rc.outbox.PushMissing(l, r.Slot)
+		case rc.on(l).urgent.picked[r]: // it is not picked twice, and may still wait in the outbox
 		case rc.outbox.KeptOffered(l, r): // says nothing of its purge record
 		default:
 			e.Has |= l.Bit
