@@ -108,7 +108,7 @@ func newFakeNode(variants ...string) *fakeNode {
 		s.Peers = []api.Peer{{ID: nodeB, Name: hostile, Addrs: []string{"192.168.7.2:7411"}, Up: !n.is("near"), InReach: n.is("near"), LastHeard: aTime}}
 		s.Links = []api.Link{
 			{Peer: identity.NodeID{0xc}, Name: "charlie", Class: "radio", LastHeard: aTime},
-			{Peer: nodeB, Name: "bravo", Addr: "192.168.7.2:7411", Class: "lan", Up: true, Since: aTime, TxBytes: 1234567, RxBytes: 89},
+			{Peer: nodeB, Name: "bravo", Addr: "192.168.7.2:7411", Class: "lan", Up: true, Since: aTime, TxBytes: 1234567, RxBytes: 89, RateBps: 256_000},
 		}
 		s.Contacts = []api.Contact{
 			{Peer: nodeB, Name: hostile, Class: "lan", Start: aTime.Add(time.Hour), TxBytes: 1234567, RxBytes: 89, Times: 2},
