@@ -15,10 +15,13 @@ import (
 // hears that and gets none either knows that the channel is congested, and stops all unicast.
 
 const (
-	longQueue  = 1500 * time.Millisecond // an answer that takes longer is late
-	drainSlot  = 3 * time.Second         // between the pings of all nodes on a congested channel
-	maxDoubt   = 5 * time.Minute         // the longest that one measurement holds unicast back
-	otherPings = 3                       // further neighbours that are pinged when a fast verdict is first doubted
+	longQueue   = 1500 * time.Millisecond // an answer that takes longer is late
+	shortQueue  = 250 * time.Millisecond  // one that takes less is prompt
+	promptFor   = 15 * time.Second        // for so long a prompt answer shows that the queues are short
+	confirmTime = 2 * longQueue           // in which a LAN confirms a doubted verdict
+	drainSlot   = 3 * time.Second         // between the pings of all nodes on a congested channel
+	maxDoubt    = 5 * time.Minute         // the longest that one measurement holds unicast back
+	otherPings  = 3                       // further neighbours that are pinged when a fast verdict is first doubted
 )
 
 // A suspicion is what the measurement in progress has found against a fast verdict.
@@ -27,6 +30,25 @@ type suspicion struct {
 	doubted    time.Time // when unicast was stopped; else zero
 	late       bool      // the last answer
 	warned     time.Time // the neighbours
+	prompt     time.Time // the last answer, if it waited in no queue
+}
+
+// noteAnswer takes the time that an answer took.
+func (s *suspicion) noteAnswer(waited time.Duration, now time.Time) {
+	s.late = waited > longQueue
+	s.prompt = time.Time{}
+	if waited < shortQueue {
+		s.prompt = now
+	}
+}
+
+// holdsUnicast reports whether unicast has to stop for the measurement. After confirmTime it need not
+// while answers are prompt: the missing ones are then lost, as at the edge of range, and wait in no queue.
+func (s *suspicion) holdsUnicast(now time.Time) bool {
+	if s.doubted.IsZero() {
+		return false
+	}
+	return now.Sub(s.doubted) < confirmTime || now.Sub(s.prompt) >= promptFor
 }
 
 // unanswered reports whether answers on a fast interface are late or missing.
@@ -82,7 +104,7 @@ func (s *station) pingOthers(now time.Time) {
 
 // congested reports whether the fast verdict has been in doubt for longer than a LAN takes to confirm it.
 func (s *station) congested(now time.Time) bool {
-	return s.mode == Measuring && !s.survey.doubted.IsZero() && now.Sub(s.survey.doubted) >= 2*longQueue
+	return s.mode == Measuring && s.survey.holdsUnicast(now) && now.Sub(s.survey.doubted) >= confirmTime
 }
 
 // pings reports whether pings replace dials to a host. Earlier releases would not answer them.

@@ -2,6 +2,7 @@ package radio
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
@@ -124,6 +125,43 @@ func TestStaleRoutesAreNotTakenForCongestion(t *testing.T) {
 					}
 				}
 			}
+		}
+	})
+}
+
+// At the edge of range a fast radio loses many packets, and its retries make some trains look thin.
+func TestEdgeOfRangeIsNotTakenForCongestion(t *testing.T) {
+	const closesLinks = 8 * time.Second // of measuring
+	a := &air{rate: 20e6}
+	a.during(t, func(t *testing.T) {
+		a.start(4)
+		a.await("links", 5*time.Second, isFast)
+		time.Sleep(time.Minute)
+		far := a.hosts[0]
+		a.set(func() {
+			a.drops = func(from, to int, _ netip.Addr) bool { return (from == 0 || to == 0) && rand.N(100) < 25 }
+			a.pathRate = func(_ int, dst netip.Addr) uint64 {
+				if dst == addrOf(0) && rand.N(100) < 50 {
+					return 300_000
+				}
+				return a.rate
+			}
+		})
+		var measuring, cutOff time.Duration
+		const tick, watched = 200 * time.Millisecond, 4 * time.Hour
+		for range watched / tick {
+			time.Sleep(tick)
+			far.Recheck(addrOf(50))
+			measuring += tick
+			if far.Path(addrOf(1)).Mode != Measuring {
+				measuring = 0
+			}
+			if measuring >= closesLinks {
+				cutOff += tick
+			}
+		}
+		if cutOff > watched/200 {
+			t.Errorf("the far node is without links for %v of %v, want at most 0.5 %%", cutOff, watched)
 		}
 	})
 }

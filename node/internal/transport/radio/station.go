@@ -177,7 +177,7 @@ func (s *station) chooseMode(now time.Time) {
 	case broadcast && (len(s.neighbours) > 0 || s.expectsNeighbours(now)):
 		mode = Broadcast
 	case s.survey.verdict == fast:
-		if !s.survey.doubted.IsZero() && now.Before(s.hold) {
+		if s.survey.holdsUnicast(now) && now.Before(s.hold) {
 			mode = Measuring
 		}
 	case now.Before(s.hold) && !broadcast:

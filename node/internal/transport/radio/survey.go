@@ -266,7 +266,7 @@ func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 		s.concluded(fast, at)
 		return
 	}
-	s.survey.late = t.waited > longQueue
+	s.survey.noteAnswer(t.waited, at)
 	if t.size == pingSize && !s.survey.late {
 		s.survey.silent, s.survey.next = 0, at
 		p.asked = time.Time{} // it is asked for the train
