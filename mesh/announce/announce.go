@@ -35,8 +35,9 @@
 // A node sends three kinds of announcement:
 //
 //   - Regular ones follow Config.Pace.
-//   - An answer echoes an announcement at once, if its date is within 30 s of the node's clock and one
-//     of the two nodes lacks contact with the other. The first answer serves for all who hear it.
+//   - An answer echoes an announcement at once, if that is fresh and one of the two nodes lacks contact
+//     with the other. It is fresh if its date is within 30 s of the node's clock, or if it echoes a
+//     recent number of the node. The first answer serves for all who hear it.
 //     It goes to the interface of the sender's address, or to all if the address does not tell.
 //   - Searches are additional announcements at the pace of Config.Search. A node leaves its search out
 //     while three of its neighbours search the same interface.
@@ -47,7 +48,8 @@
 //
 //   - An answer tells that a node of the network is here. The date keeps a recording from getting
 //     one, except in its first 30 s and from a node that has not heard the original. Nodes whose
-//     clocks differ by more get no answers, and meet with the next announcement of each.
+//     clocks differ by more meet with the next announcement of each. A challenge would not help,
+//     because a recording would cause one too.
 //   - A node that has had nothing to send may not have noticed that a peer was away. The peer's call
 //     gets an answer from it all the same.
 //   - It uses multicast, because a broadcast would reach the gossip sockets of earlier

@@ -51,10 +51,10 @@ type answer struct {
 	echoes [maxEchoes]number
 }
 
-// isCurrent reports whether an announcement has a date, and that date is about now.
+// isCurrent reports whether the date of an announcement is about now.
 func (t *talker) isCurrent(now time.Time, date uint32) bool {
 	age := time.Duration(int32(dateOf(t.clock(now))-date)) * time.Second
-	return date != 0 && age.Abs() <= dateTolerance
+	return age.Abs() <= dateTolerance
 }
 
 // needsAnswer reports whether the two nodes will not get into contact without an answer. The

@@ -237,6 +237,28 @@ func TestNodesWithWrongClocksStillMeet(t *testing.T) {
 	})
 }
 
+func TestAnEchoIsAnsweredWhateverItsDate(t *testing.T) {
+	now, peer := start(), identity.NodeID{7}
+	post := newTalker(Config{
+		Self: identity.NodeID{1}, Pace: never, Keys: func() [][]byte { return [][]byte{secret(1)} },
+		Known: func(identity.NodeID) bool { return true }, Around: func() int { return 1 },
+	})
+	own, err := post.nextPacket(now, secret(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for echo, want := range map[number]int{callTo(post.self): 0, numberOf(own): 1} {
+		packet, err := seal(secret(1), announcement{node: peer, mesh: 7411, echoes: [maxEchoes]number{echo}, date: dateOf(now.Add(time.Hour))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		post.hear(now, "air", packet)
+		if got := len(post.dueAnswers(now.Add(maxAnswerWait))); got != want {
+			t.Errorf("the echo %x gets %d answers, want %d", echo, got, want)
+		}
+	}
+}
+
 func TestANodeThatHearsNoAnswerGetsFew(t *testing.T) {
 	onLAN(t, func(t *testing.T, l *lan) {
 		const pace, period = 10 * time.Second, 10 * time.Minute

@@ -74,7 +74,7 @@ type lastHeard struct {
 type sighting struct {
 	node         identity.NodeID
 	mesh, gossip uint16
-	asks         bool // the announcement has a current date, so nodes in range may answer it
+	asks         bool // the announcement is no answer and no old recording, so it may be answered
 }
 
 // begin restarts the fast announcements, after an interface has appeared or all peers have gone.
@@ -194,7 +194,8 @@ func (t *talker) hear(now time.Time, iface string, packet []byte) (s sighting, p
 	latest := lastHeard{number: numberOf(packet), key: keys[key], at: now}
 	t.remember(said.node, latest)
 	present = t.echoesOwn(now, said.echoes)
-	asks := said.node != t.self && t.isCurrent(now, said.date)
+	fresh := present || t.isCurrent(now, said.date) // an echo proves it whatever the clocks say
+	asks := said.node != t.self && said.date != 0 && fresh
 	if asks && t.needsAnswer(said, present) {
 		t.planAnswer(now, neighbourOn{iface, said.node}, latest)
 	}
