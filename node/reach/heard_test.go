@@ -99,6 +99,27 @@ func TestAGossipPacketEndsTheBackoff(t *testing.T) {
 	})
 }
 
+// Gossip cannot recognise a recording that is older than its replay window.
+func TestReplayedGossipCausesFewDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(time.Second, node(1))
+		hear := w.hearByGossip()
+		replay := func() {
+			for range 3600 {
+				hear()
+				time.Sleep(time.Second)
+			}
+		}
+		w.during(t, func() {
+			time.Sleep(10 * time.Minute)
+			// In a minute: one early dial, and two after the shortest back-off of 30 s.
+			if n, most := w.dialsWithin(0, node(1), replay), earlyDials+3*60; n > most {
+				t.Errorf("got %d dials in an hour, want at most %d", n, most)
+			}
+		})
+	})
+}
+
 func TestANodeThatIsHeardIsDialledWhoeverTheOverlayChooses(t *testing.T) {
 	for class, want := range map[cla.Class]int{cla.LAN: 1, cla.Radio: 0} {
 		synctest.Test(t, func(t *testing.T) {

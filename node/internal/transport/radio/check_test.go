@@ -208,6 +208,27 @@ func TestSilenceStopsChecksAndCopies(t *testing.T) {
 	})
 }
 
+func TestASilentNodeDoesNotProbeAHostThatItMeets(t *testing.T) {
+	for silent, want := range map[bool]bool{false: true, true: false} {
+		withUnit(t, 0, func(t *testing.T, a *air) {
+			h := a.hosts[0]
+			h.each(func(s *station) {
+				s.met, s.survey.tried = time.Time{}, time.Time{} // it has heard nobody
+				s.cfg.Silent = func(string) bool { return silent }
+			})
+			time.Sleep(time.Second)
+			a.set(func() { a.tape = nil })
+			h.Met(addrOf(1))
+			time.Sleep(time.Second)
+			a.set(func() {
+				if got := slices.ContainsFunc(a.tape, func(d datagram) bool { return d.from.Addr() == addrOf(0) }); got != want {
+					t.Errorf("silent = %v: it sends = %v, want %v", silent, got, want)
+				}
+			})
+		})
+	}
+}
+
 func TestAnInterruptedCheckContinues(t *testing.T) {
 	withUnit(t, 0, func(t *testing.T, a *air) {
 		onlyUnicast := func(_, to int, dst netip.Addr) bool { return to == 3 && dst != addrOf(3) }
