@@ -21,7 +21,7 @@ import (
 type passRow struct {
 	radio    string
 	group    int           // nodes at the post, and as many in the convoy
-	variant  string        // "met", "strangers", or "one-way", in which only the convoy has mail
+	variant  string        // one of passVariants
 	within   time.Duration // the 95th percentile, from the start of a contact until the last FLASH has arrived
 	standard bool          // played without PASS
 }
@@ -33,10 +33,20 @@ var passRadios = map[string]exercise.Radio{
 	"64k":  {Bps: 64_000, Loss: .05},
 }
 
+var passVariants = []string{
+	"met",
+	"one-way",    // only the convoy has mail
+	"strangers",  // the nodes restart before each pass, and remember only the rate of their radio
+	"unmeasured", // they do not remember that either
+}
+
 func passRows() (rows []passRow) {
 	for _, radio := range []string{"fast", "64k"} {
 		for group := 1; group <= 3; group++ {
-			for _, variant := range []string{"met", "strangers", "one-way"} {
+			for _, variant := range passVariants {
+				if radio == "fast" && variant == "unmeasured" { // a fast rate is never remembered
+					continue
+				}
 				rows = append(rows, passRow{radio, group, variant, 3 * time.Second, radio == "fast" && group == 2})
 			}
 		}
@@ -115,7 +125,7 @@ func newConvoy(u *speechUnit, row passRow, seed uint64) *convoy {
 	return c
 }
 
-// switchOn starts all nodes, without a memory of any node or radio.
+// switchOn starts all nodes, without a memory of any node.
 func (c *convoy) switchOn() {
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.radioOff = cancel
@@ -124,7 +134,9 @@ func (c *convoy) switchOn() {
 			c.squad.equip(i, false, o, l)
 			c.road.equip(ctx, i, o)
 		}
-		c.must(os.RemoveAll(filepath.Join(b.dir(), "radios", "interfaces")))
+		if c.row.variant == "unmeasured" {
+			c.must(os.RemoveAll(filepath.Join(b.dir(), "radios", "interfaces")))
+		}
 		c.start(i)
 	}
 	c.watch([]int{0, c.row.group})
@@ -152,7 +164,7 @@ func (c *convoy) absence(pass int) time.Duration {
 // that the last FLASH arrived.
 func (c *convoy) pass(pass int) (delay time.Duration) {
 	c.part()
-	if c.row.variant == "strangers" {
+	if c.row.variant == "strangers" || c.row.variant == "unmeasured" {
 		c.stop()
 		c.radioOff()
 		c.switchOn()
