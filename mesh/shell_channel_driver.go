@@ -57,7 +57,7 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 		},
 	}
 	d.host = &channelHost{ctx: ctx, shell: s, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}
-	engine := broadcast.Config{Rate: int64(c.RateBps / 8), Rand: chance, Host: d.host}
+	engine := broadcast.Config{Rate: int64(c.RateBps / 8), Rand: chance, Host: d.host, MailWaits: s.urgentMailWaits}
 	d.overhead = frameauth.Overhead
 	if c.Packet != nil {
 		d.overhead, d.packet = frameauth.PacketOverhead, &packetHost{channelHost: d.host, radio: c.Packet}

@@ -7,6 +7,10 @@ import (
 	"outrider/mesh/internal/index"
 )
 
+// MaxSearchAge is the age up to which mail is a reason to search for contacts. A recipient who is
+// away for longer would otherwise keep all carriers of a FLASH searching for its whole lifetime.
+const MaxSearchAge = 24 * time.Hour
+
 // Undelivered returns the highest precedence of the mail that a new contact might deliver, and
 // whether there is any: this node's own unconfirmed messages and files, and the FLASH that it
 // carries for others. Other relayed bundles do not count, because only their origin knows whether
@@ -29,6 +33,12 @@ func (s *Shell) Undelivered(maxAge time.Duration) (highest bundle.Precedence, wa
 		}
 	})
 	return highest, waits
+}
+
+// urgentMailWaits reports whether a shared channel has a reason to search for neighbours.
+func (s *Shell) urgentMailWaits() bool {
+	highest, waits := s.Undelivered(MaxSearchAge)
+	return waits && highest >= bundle.Immediate
 }
 
 func awaitsContact(idx *index.Index, slot uint32, e *index.Entry) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/node/config"
 	"outrider/node/internal/base/sleep"
@@ -17,9 +18,6 @@ const (
 	// mailSettleTime is how long after a change the waiting mail is looked at. Mail for a linked
 	// neighbour is confirmed by then.
 	mailSettleTime = 500 * time.Millisecond
-	// maxSearchAge is the age up to which mail is a reason to search. A recipient who is away for
-	// longer would otherwise keep all carriers of a FLASH searching for its whole lifetime.
-	maxSearchAge = 24 * time.Hour
 	// mailAgeCheck is the interval at which a node that searches looks whether its mail has become too old.
 	mailAgeCheck = 10 * time.Minute
 )
@@ -38,7 +36,7 @@ func searches(c config.Config) bool { return c.Announces() && c.Mesh.Broadcast !
 func (n *Near) followMail(ctx context.Context, mail Mail) error {
 	for {
 		changed := mail.HeldChanged()
-		pause := int64(searchPause(mail.Undelivered(maxSearchAge)))
+		pause := int64(searchPause(mail.Undelivered(mesh.MaxSearchAge)))
 		before := n.searchPause.Swap(pause)
 		if before != pause {
 			n.changes.signal()

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/node/config"
 	"outrider/node/internal/transport/radio"
@@ -34,7 +35,7 @@ func TestTheSearchEndsWhenTheMailIsOld(t *testing.T) {
 		near, mail := NewNear(), lonelyFlash{time.Now()}
 		go func() { _ = near.followMail(t.Context(), mail) }()
 		for _, want := range []time.Duration{urgentSearchPause, 0} {
-			time.Sleep(maxSearchAge * 3 / 4)
+			time.Sleep(mesh.MaxSearchAge * 3 / 4)
 			if got := time.Duration(near.searchPause.Load()); got != want {
 				t.Errorf("after %v the pause is %v, want %v", time.Since(mail.written), got, want)
 			}

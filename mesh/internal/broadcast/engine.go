@@ -19,6 +19,8 @@ type Config struct {
 	Packet *Packet // nil for an IP channel
 	// Listener receives the neighbours' talk. It is nil if this node takes no part in talk.
 	Listener Listener
+	// MailWaits reports whether urgent mail waits for a contact. If it is nil, the node never searches.
+	MailWaits func() bool
 }
 
 // An Engine is one node on one channel. It is not safe for concurrent use.
@@ -70,6 +72,7 @@ type inventory struct {
 	alerts    []alert    // the same
 	kept      archiveFeed
 	offers    offers
+	search    search
 	requested recent[struct{}] // by any neighbour on a packet radio
 }
 
@@ -124,6 +127,9 @@ func (e *Engine) hold(now Time, it Item) bool {
 		return false
 	}
 	e.sets[it.Class].add(it)
+	if it.Confirm {
+		e.search.review = now
+	}
 	if it.Own {
 		e.custody.follow(it)
 	}

@@ -36,6 +36,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if frame != nil {
 		return frame, now
 	}
+	e.repeatForNewcomers(now)
 	data := e.dataDue(now)
 	if j := e.loneAlarm(now); j != nil {
 		if at := max(data, j.due); at > now {
@@ -320,7 +321,7 @@ func (e *Engine) fillDigest(now Time, b *builder) {
 	if e.talk.statesHead(now) && b.room() < 4*len(r.words)+headBytes || !b.add(r) {
 		return
 	}
-	e.beacon = now + e.interval(now) - e.within(e.interval(now)/4)
+	e.scheduleBeacon(now)
 	e.fillHead(now, b)
 	if share := e.calls.share(now); share > 0 && now < e.calls.at+callReport {
 		b.add(record{kind: kindCalls, size: share})
