@@ -92,6 +92,9 @@ func playPasses(t *testing.T, row passRow) {
 	}
 	withSpeechUnit(t, 2*row.group, seed, func(u *speechUnit) {
 		c := newConvoy(u, row, seed)
+		if !c.road.fast() && row.variant != "unmeasured" {
+			t.Logf("the first contact, in which the radio is measured: %v", c.pass(passes))
+		}
 		var delays []time.Duration
 		for pass := range passes {
 			delays = append(delays, c.pass(pass))
