@@ -2,6 +2,7 @@ package exercise
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net/netip"
@@ -15,7 +16,8 @@ import (
 const (
 	udpOverhead  = 42
 	ipv6Overhead = 20              // more than that
-	queueLimit   = 2 * time.Second // of airtime in one radio
+	defaultQueue = 2 * time.Second // of airtime in one radio
+	inboxLength  = 1024            // datagrams; they include those on their way over a satellite
 	latency      = 20 * time.Millisecond
 )
 
@@ -50,6 +52,7 @@ func (a Addressing) Prefix(net, node int) netip.Prefix {
 type Channel struct {
 	mu     sync.Mutex
 	radio  Radio
+	seed   uint64
 	rand   *rand.Rand
 	ports  []*Port
 	medium *halfduplex.Channel[datagram]
@@ -64,12 +67,22 @@ type Port struct {
 	hears   []bool
 	inbox   chan datagram
 	arrives time.Time // the last frame: none overtakes another
+
+	burst     []reception   // its frames that arrive at the end of its next slot
+	streams   []*Stream     // from this node, in turn
+	streaming time.Duration // the airtime of their segments in the radio
 }
 
 type datagram struct {
 	data     []byte
 	from, to netip.AddrPort
 	at       time.Time
+	segment  *segment // replaces the data if the datagram belongs to a Stream
+}
+
+type reception struct {
+	node int
+	datagram
 }
 
 func (d datagram) toAll() bool {
@@ -79,15 +92,15 @@ func (d datagram) toAll() bool {
 
 // NewChannel returns a channel on which nobody hears anybody yet.
 func NewChannel(nodes int, seed uint64) *Channel {
-	c := &Channel{rand: rand.New(rand.NewPCG(seed, 1))}
+	c := &Channel{seed: seed, rand: rand.New(rand.NewPCG(seed, 1))}
 	for i := range nodes {
-		c.ports = append(c.ports, &Port{channel: c, node: i, addr: netip.PrefixFrom(Addr(i), 24), hears: make([]bool, nodes), inbox: make(chan datagram, 256)})
+		c.ports = append(c.ports, &Port{channel: c, node: i, addr: netip.PrefixFrom(Addr(i), 24), hears: make([]bool, nodes), inbox: make(chan datagram, inboxLength)})
 	}
 	c.medium = halfduplex.New(halfduplex.Config[datagram]{
-		Rand: c.rand, After: c.later, Airtime: c.airtime, Accepts: c.accepts, Receive: c.receive,
+		Rand: c.rand, After: c.later, Airtime: c.airtime, Began: c.began, Accepts: c.accepts, Receive: c.receive,
 		InRange: func(from, to int) bool { return c.ports[to].hears[from] },
 		Conditions: func() halfduplex.Conditions {
-			return halfduplex.Conditions{Radios: nodes, Loss: c.radio.Loss, QueueLimit: queueLimit, Collisions: c.radio.Collisions}
+			return halfduplex.Conditions{Radios: nodes, Loss: c.radio.Loss, QueueLimit: c.queueLimit(), Collisions: c.radio.Collisions}
 		},
 	})
 	return c
@@ -145,8 +158,19 @@ func (c *Channel) Open(node int) *Port {
 	return p
 }
 
+func (c *Channel) queueLimit() time.Duration { return cmp.Or(c.radio.Queue, defaultQueue) }
+
+func (c *Channel) began(_ int, d datagram, airtime time.Duration) {
+	if d.segment != nil {
+		c.later(airtime, d.segment.sent)
+	}
+}
+
 func (c *Channel) airtime(_ int, d datagram) time.Duration {
 	size := len(d.data) + udpOverhead
+	if d.segment != nil {
+		size = d.segment.size + segmentOverhead
+	}
 	if d.to.Addr().Is6() {
 		size += ipv6Overhead
 	}
@@ -178,14 +202,43 @@ func (p *Port) Send(b []byte, to netip.AddrPort) error {
 func (c *Channel) accepts(from, to int, d datagram) bool {
 	dst, own := d.to.Addr(), c.ports[to].addr.Addr()
 	addressed := dst == own || d.toAll() && c.ports[from].addr.Contains(own)
-	return addressed && (c.blocks == nil || !c.blocks(from, to, dst))
+	blocked := func() bool { return c.blocks != nil && c.blocks(from, to, dst) }
+	return addressed && !blocked() && !c.radio.faded(c.seed, from, to, time.Now())
 }
 
-func (c *Channel) receive(_, node int, d datagram) {
+func (c *Channel) receive(from, to int, d datagram) {
+	switch {
+	case c.radio.Bps == 0:
+		c.arrive(to, d, 0)
+	case c.radio.Cycle() == 0:
+		jitter := time.Duration(c.rand.Int64N(int64(latency / 4)))
+		c.arrive(to, d, latency+c.radio.Delay+jitter)
+	default:
+		c.holdForSlot(c.ports[from], reception{to, d})
+	}
+}
+
+// holdForSlot delivers a frame at the end of its sender's next slot, together with all before it.
+func (c *Channel) holdForSlot(from *Port, r reception) {
+	from.burst = append(from.burst, r)
+	if len(from.burst) > 1 {
+		return
+	}
+	c.later(c.radio.untilSlotEnds(from.node, time.Now()), func() {
+		for _, r := range from.burst {
+			c.arrive(r.node, r.datagram, latency+c.radio.Delay)
+		}
+		from.burst = nil
+	})
+}
+
+// arrive hands a datagram to a node after a delay.
+func (c *Channel) arrive(node int, d datagram, delay time.Duration) {
 	to := c.ports[node]
-	d.at = time.Now()
-	if c.radio.Bps > 0 {
-		d.at = d.at.Add(latency + time.Duration(c.rand.Int64N(int64(latency/4))))
+	d.at = time.Now().Add(delay)
+	if d.segment != nil {
+		d.segment.arrive(d.at)
+		return
 	}
 	if d.at.Before(to.arrives) {
 		d.at = to.arrives

@@ -1,17 +1,13 @@
 package exercise
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
-
-	"outrider/node/api/wire"
 )
 
 // A Net is one radio channel of a company, or a LAN if its rate is 0.
@@ -52,6 +48,8 @@ type Company struct {
 	// TeamPhoto and FarPhoto are the sizes of a file for the first team in the first phase, and of
 	// one from the first node to the last in the second. 0 for none.
 	TeamPhoto, FarPhoto int
+	// Trials follow the second phase of RunCompany.
+	Trials Trials
 
 	Idle, Work, Rest time.Duration // from power-on to the first phase; of each of the first two; of the third
 	TeamEvery        time.Duration // between the texts of one team
@@ -74,6 +72,8 @@ type CompanyResult struct {
 	Speech                       Delays        // by packet and listener; Never for speech that was not live
 
 	IdleAir, TeamAir, AllAir, RestAir []float64
+
+	Trials TrialResult
 }
 
 func (r CompanyResult) String() string {
@@ -163,6 +163,10 @@ func RunCompany(ctx context.Context, p Company, f CompanyField) (res CompanyResu
 		d := c.delaysOf("team", "text", "flash", "photo")
 		return d.Arrived() == len(d)
 	})
+	res.Trials, err = c.try(p.Trials)
+	if err != nil {
+		return res, err
+	}
 	c.mark("rest")
 	res.TeamText, res.Text, res.Flash, res.Photo = c.delaysOf("team"), c.delaysOf("text"), c.delaysOf("flash"), c.delaysOf("photo")
 	res.FirstFlash = c.delaysOf("first").Percentile(100)
@@ -340,15 +344,12 @@ func (c *companyRun) post(m mail, request object) error {
 }
 
 func (c *companyRun) postFile(by *member, to string, size int, readers []int) error {
-	data := make([]byte, size)
-	rand.NewChaCha8([32]byte{byte(size)}).Read(data)
 	m := mail{message{kind: "photo", key: fmt.Sprintf("photo-%d-%d.jpg", size, len(readers)), by: by, at: time.Now()}, readers}
-	answer, err := by.client().Send(c.ctx, wire.Request{Method: "POST", Path: "/v1/files?name=" + m.key + "&" + to, Type: "image/jpeg", Body: bytes.NewReader(data), Size: int64(size)})
-	if err != nil {
+	if err := by.upload(c.ctx, m.key, to, size); err != nil {
 		return err
 	}
 	c.expect(m)
-	return answer.Body.Close()
+	return nil
 }
 
 func (c *companyRun) expect(m mail) {

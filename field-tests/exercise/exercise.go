@@ -32,6 +32,8 @@ type Radio struct {
 	Collisions bool
 	// Addressing is fixed when a field is made, and only for nodes in virtual time.
 	Addressing Addressing
+	// Medium applies only to nodes in virtual time.
+	Medium
 }
 
 // A Plan is one run.
@@ -54,6 +56,8 @@ type Plan struct {
 	Alarm bool
 	// Rest, if set, is how long nobody writes after the work. Its second half is measured.
 	Rest time.Duration
+	// Trials follow the work.
+	Trials Trials
 	// Narrate, if set, is told what happens, from several goroutines. The work then
 	// begins when all have the first text, and ends when all have the last.
 	Narrate func(who, format string, args ...any)
@@ -124,6 +128,10 @@ func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
 	r.mark("drain")
 	until(ctx, max(90*time.Second, p.Rest), func() bool { return r.missing() == 0 })
 	res = r.result(air)
+	res.Trials, err = r.try(p.Trials)
+	if err != nil {
+		return res, err
+	}
 	res.RestPercent = r.rest()
 	if err := r.narrateChannel(); err != nil {
 		return res, err

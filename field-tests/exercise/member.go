@@ -1,10 +1,12 @@
 package exercise
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -64,6 +66,17 @@ func (m *member) insist(ctx context.Context, path string, in, out any) (err erro
 		return err == nil
 	})
 	return err
+}
+
+// upload sends a file that does not compress. to is the query parameter that names its recipient.
+func (m *member) upload(ctx context.Context, name, to string, size int) error {
+	data := make([]byte, size)
+	rand.NewChaCha8([32]byte{byte(size)}).Read(data)
+	answer, err := m.client().Send(ctx, wire.Request{Method: "POST", Path: "/v1/files?name=" + name + "&" + to, Type: "image/jpeg", Body: bytes.NewReader(data), Size: int64(size)})
+	if err != nil {
+		return err
+	}
+	return answer.Body.Close()
 }
 
 func (m *member) meet(ctx context.Context, other *member) error {

@@ -54,6 +54,7 @@ type Result struct {
 	FalseTicks                      int
 	Leaked                          int // texts of the remover that the removed member read
 	Lost                            int // deliveries still missing after a return to the wire
+	Trials                          TrialResult
 }
 
 func (r Result) String() string {
