@@ -33,6 +33,9 @@ type memNetwork struct {
 	// linkTimeout is how long a link stays open, carrying nothing, after its nodes move out of
 	// range. Set it before nodes run.
 	linkTimeout time.Duration
+	// carry, if set, wraps each new link of an endpoint, and ends it when its nodes move out of
+	// range. Set it before nodes run.
+	carry func(*endpoint, cla.Link) cla.Link
 }
 
 func newMemNetwork(seed uint64) *memNetwork {
@@ -43,13 +46,14 @@ func newMemNetwork(seed uint64) *memNetwork {
 	}
 }
 
-// setInRange moves two nodes into or out of range of each other. With a linkTimeout, their link
-// stalls instead of closing at once.
+// setInRange moves two nodes into or out of range of each other. With a linkTimeout or carry,
+// their link stalls instead of closing at once.
 func (a *memNetwork) setInRange(x, y identity.NodeID, near bool) {
 	a.mu.Lock()
 	a.pairsInRange[[2]identity.NodeID{x, y}], a.pairsInRange[[2]identity.NodeID{y, x}] = near, near
 	a.mu.Unlock()
-	if near || a.linkTimeout == 0 {
+	stalls := a.linkTimeout > 0 || a.carry != nil
+	if near || !stalls {
 		a.net.SetLink(x, y, near)
 	}
 }
@@ -172,6 +176,10 @@ func (e *endpoint) Run(ctx context.Context, serve func(context.Context, cla.Link
 		}()
 		if e.network.linkTimeout > 0 {
 			l = stallingLink{l, e}
+		}
+		if e.network.carry != nil {
+			l = e.network.carry(e, l)
+			defer l.Close()
 		}
 		serve(ctx, l)
 	})

@@ -12,7 +12,7 @@ import (
 	"outrider/node"
 )
 
-// fastNet is the rate from which nodes use links. In virtual time those do not cross the channel.
+// fastNet is the rate from which nodes use links. Those cross the channel only in a movingCompany.
 const fastNet = 1_500_000
 
 // A company is whole nodes on several emulated nets: an exercise.CompanyField.
@@ -23,7 +23,8 @@ type company struct {
 	deployed atomic.Bool
 }
 
-func newCompany(ctx context.Context, dir string, p exercise.Company, pool realTimePool, log *slog.Logger) (*company, error) {
+// newCompany returns a movingCompany if the plan has trials.
+func newCompany(ctx context.Context, dir string, p exercise.Company, pool realTimePool, log *slog.Logger) (exercise.CompanyField, error) {
 	s, err := newSquad(ctx, dir, exercise.Plan{Nodes: p.Nodes, Seed: p.Seed, TAK: p.TAK}, pool, log)
 	if err != nil {
 		return nil, err
@@ -43,6 +44,9 @@ func newCompany(ctx context.Context, dir string, p exercise.Company, pool realTi
 			interfaces := c.interfaces(i)
 			o.Around.Interfaces = func() []node.Interface { return interfaces }
 		}
+	}
+	if p.Trials != (exercise.Trials{}) {
+		return newMovingCompany(c, p.Seed), nil
 	}
 	return c, nil
 }

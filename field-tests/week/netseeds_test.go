@@ -11,18 +11,6 @@ import (
 	"outrider/field-tests/exercise"
 )
 
-// frameTime is the airtime of a short message on a net, along all of its hops.
-func frameTime(n exercise.Net) time.Duration {
-	if n.Bps == 0 {
-		return 0
-	}
-	hops := 1
-	if n.Range > 0 {
-		hops = (len(n.Nodes) - 2 + n.Range) / n.Range
-	}
-	return time.Duration(hops) * frameOn(n.Radio, len(n.Nodes), n.Range)
-}
-
 func drawNet(r *rand.Rand) (n exercise.Net) {
 	switch r.IntN(10) {
 	case 0: // a LAN
@@ -63,8 +51,11 @@ func drawCompany(seed uint64) exercise.Company {
 		if n.Bps > 0 && n.Bps < fastNet && len(n.Nodes) > 3 && r.IntN(3) == 0 {
 			n.Range = 2
 		}
+		if n.Bps > 0 && seed >= firstMediaSeed {
+			n.Radio = drawMedium(seed, i, n.Radio, len(n.Nodes))
+		}
 		n.Team = i == 0 || r.IntN(3) > 0
-		frame := time.Duration(float64(frameTime(n)) / (1 - n.Loss))
+		frame := time.Duration(float64(radioPath{n}.airtime()) / (1 - n.Loss))
 		slowest = max(slowest, frame)
 		if n.Team {
 			slowestTeam = max(slowestTeam, frame)
@@ -75,31 +66,36 @@ func drawCompany(seed uint64) exercise.Company {
 	p.AllEvery = max(40*time.Second, time.Duration(30+8*p.Nodes)*slowest)
 	p.TeamEvery = max(10*time.Second, 80*slowestTeam)
 	p.Idle, p.Work, p.Rest = max(2*time.Minute, 150*slowest), 3*p.AllEvery, max(4*time.Minute, 4*p.AllEvery)
+	if seed >= firstMediaSeed {
+		p.Trials = radioPath(p.Nets).trials(seed, p.Nodes)
+	}
 	return p
 }
 
 func describeNets(nets []exercise.Net) string {
 	var list []string
 	for _, n := range nets {
-		list = append(list, fmt.Sprintf("%v %v, %d bit/s, keying %v, loss %v, collisions %t, range %d, team %t", n.Nodes, n.Addressing, n.Bps, n.Keying, n.Loss, n.Collisions, n.Range, n.Team))
+		list = append(list, fmt.Sprintf("%v %v, %d bit/s, keying %v, loss %v, collisions %t, range %d, team %t %v", n.Nodes, n.Addressing, n.Bps, n.Keying, n.Loss, n.Collisions, n.Range, n.Team, n.Medium))
 	}
 	return strings.Join(list, "; ")
 }
 
 // TestNetSeeds plays whole nodes on several nets that seeds draw, first at work and then through a
-// turnover with shared nodes. NET_FIRST and NET_SEEDS choose the seeds.
+// turnover with shared nodes, or from firstMediaSeed on through trials. NET_FIRST and NET_SEEDS choose the seeds.
 func TestNetSeeds(t *testing.T) {
-	eachSeed(t, "NET", 2, func(t *testing.T, seed uint64) {
+	eachSeed(t, "NET", 2, 1, func(t *testing.T, seed uint64) {
 		p := drawCompany(seed)
+		fmt.Println(describeNets(p.Nets))
 		result := playCompany(t, p)
-		fmt.Printf("%s: %v\n", describeNets(p.Nets), result)
-		var path time.Duration
-		for _, n := range p.Nets {
-			path += frameTime(n)
-		}
-		checkFlash(t, result.Flash, path)
+		fmt.Println(result)
+		path := radioPath(p.Nets)
+		path.checkFlash(t, "FLASH", result.Flash)
 		if !result.Quiet() {
 			t.Error("a channel is not quiet again")
+		}
+		if seed >= firstMediaSeed {
+			path.checkTrials(t, result.Trials)
+			return
 		}
 		p.People = p.Nodes * (2 + rand.New(rand.NewPCG(seed, 514)).IntN(2))
 		p.TAK = seed%2 == 0

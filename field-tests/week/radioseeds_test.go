@@ -15,11 +15,11 @@ import (
 // A drawnRadio is a unit on one radio channel, with work that fits a third of its capacity.
 type drawnRadio struct {
 	exercise.Plan
-	frame time.Duration // the airtime of a short message
-	hops  int           // between the ends of the unit
+	path radioPath // between the ends of the unit
 }
 
-// drawRadio draws a thin radio. Seed 0 is the slowest one, with five nodes that all hear each other.
+// drawRadio draws a thin radio, and from firstMediaSeed on any radio. Seed 0 is the slowest one, with
+// five nodes that all hear each other.
 func drawRadio(seed uint64) drawnRadio {
 	r := rand.New(rand.NewPCG(seed, 51))
 	p := exercise.Plan{Nodes: 3 + r.IntN(4), Seed: seed, Alarm: true}
@@ -34,45 +34,56 @@ func drawRadio(seed uint64) drawnRadio {
 	if seed == 0 {
 		p.Radio, p.Nodes, p.Range = exercise.Radio{Bps: 2400, Keying: 300 * time.Millisecond, Loss: .1}, 5, 0
 	}
-	d := drawnRadio{Plan: p, frame: frameOn(p.Radio, p.Nodes, p.Range), hops: 1}
-	if p.Range > 0 && p.Range < p.Nodes-1 {
-		d.hops = 2
+	if seed >= firstMediaSeed {
+		p.Addressing = exercise.Flat // announcements pass no router
+		p.Radio = drawMedium(seed, 0, p.Radio, p.Nodes)
+	}
+	d := drawnRadio{Plan: p, path: radioPath{{Radio: p.Radio, Nodes: upTo(p.Nodes), Range: p.Range}}}
+	if seed >= firstMediaSeed {
+		d.Trials = d.path.trials(seed, p.Nodes)
 	}
 	// Positions take up to a quarter. A message is sent up to three times, and a FLASH is answered by all.
-	d.TextEvery = max(25*time.Second, time.Duration(50*d.hops)*d.frame)
+	d.TextEvery = max(25*time.Second, 50*d.path.airtime())
 	d.FlashEvery = 2 * d.TextEvery
 	d.Idle, d.Work, d.Rest = 3*d.TextEvery, 6*d.TextEvery, 12*d.TextEvery
 	return d
 }
 
 func (d drawnRadio) String() string {
-	return fmt.Sprintf("%d nodes, %d hops, %v, %d bit/s, keying %v, loss %v, collisions %t", d.Nodes, d.hops, d.Addressing, d.Bps, d.Keying, d.Loss, d.Collisions)
+	return fmt.Sprintf("%d nodes, %d hops, %v, %d bit/s, keying %v, loss %v, collisions %t %v", d.Nodes, hopsOn(d.path[0]), d.Addressing, d.Bps, d.Keying, d.Loss, d.Collisions, d.Medium)
 }
 
 // TestRadioSeeds switches whole nodes on together, on radios that seeds draw. RADIO_FIRST and
 // RADIO_SEEDS choose the seeds.
 func TestRadioSeeds(t *testing.T) {
-	eachSeed(t, "RADIO", 4, func(t *testing.T, seed uint64) { playRadio(t, drawRadio(seed)) })
+	eachSeed(t, "RADIO", 4, 1, func(t *testing.T, seed uint64) { playRadio(t, drawRadio(seed)) })
 }
 
-// eachSeed plays so many seeds from 0 on, each in a process of its own. The variables with the
-// suffixes _FIRST and _SEEDS choose others, and _SEED plays one in this process.
-func eachSeed(t *testing.T, prefix string, count uint64, play func(t *testing.T, seed uint64)) {
+// eachSeed plays count seeds from 0 on and mediaCount from firstMediaSeed on, each in a process of its
+// own. The variable with the suffix _SEEDS replaces both numbers, _FIRST begins a single range
+// elsewhere, and _SEED plays one seed in this process.
+func eachSeed(t *testing.T, prefix string, count, mediaCount uint64, play func(t *testing.T, seed uint64)) {
 	if os.Getenv(prefix+"_SEED") != "" {
 		play(t, number(t, prefix+"_SEED"))
 		return
 	}
 	t.Parallel()
 	test, first := t.Name(), uint64(0)
-	if os.Getenv(prefix+"_FIRST") != "" {
-		first = number(t, prefix+"_FIRST")
-	}
 	if os.Getenv(prefix+"_SEEDS") != "" {
 		count = number(t, prefix+"_SEEDS")
+		mediaCount = count
 	}
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { inOwnProcess(t, test, fmt.Sprint(prefix, "_SEED=", seed)) })
+	if os.Getenv(prefix+"_FIRST") != "" {
+		first = number(t, prefix+"_FIRST")
+		mediaCount = 0
 	}
+	run := func(first, count uint64) {
+		for seed := first; seed < first+count; seed++ {
+			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { inOwnProcess(t, test, fmt.Sprint(prefix, "_SEED=", seed)) })
+		}
+	}
+	run(first, count)
+	run(firstMediaSeed, mediaCount)
 }
 
 // inOwnProcess runs a test again with a variable set, beside other tests, for the reasons of apartFrom.
@@ -87,28 +98,25 @@ func inOwnProcess(t *testing.T, test, variable string) {
 	}
 }
 
-// checkFlash holds FLASH to multiples of its airtime along the path. The slowest one may lose
-// several repetitions in a row.
-func checkFlash(t *testing.T, flash exercise.Delays, airtime time.Duration) {
-	t.Logf("FLASH: airtime %v, median %v, slowest %v", airtime, flash.Percentile(50), flash.Percentile(100))
-	if most := time.Second + 10*airtime; flash.Percentile(50) > most {
-		t.Errorf("the median FLASH takes over %v", most)
-	}
-	if most := 30*time.Second + 100*airtime; flash.Percentile(100) > most {
-		t.Errorf("the slowest FLASH takes over %v", most)
-	}
-}
-
 func playRadio(t *testing.T, d drawnRadio) {
-	result := playAddressed(t, d.Plan)
-	fmt.Printf("%v: %v; at rest %.1f %%; FLASH median %v, frame %v\n", d, result, result.RestPercent, result.Flash.Percentile(50), d.frame)
+	play := playAddressed
+	if d.Seed >= firstMediaSeed {
+		play = playMoving
+	}
+	fmt.Println(d)
+	result := play(t, d.Plan)
+	fmt.Printf("%v; at rest %.1f %%; FLASH median %v, airtime %v\n", result, result.RestPercent, result.Flash.Percentile(50), d.path.airtime())
 	if err := result.Check(100); err != nil {
 		t.Error(err)
 	}
 	if result.FirstText == exercise.Never {
 		t.Error("the first FLASH has not arrived")
 	}
-	checkFlash(t, result.Flash, time.Duration(d.hops)*d.frame)
+	d.path.checkFlash(t, "FLASH", result.Flash)
+	if d.Seed >= firstMediaSeed {
+		d.path.checkTrials(t, result.Trials)
+		d.path.checkContacts(t, result.Trials.Contact)
+	}
 	if result.RestPercent > 20 {
 		t.Error("the channel is not quiet again")
 	}

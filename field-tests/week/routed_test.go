@@ -138,11 +138,15 @@ func drawAddressing(seed uint64, net int) exercise.Addressing {
 	return exercise.Flat
 }
 
-// frameOn is the airtime of a short message on one hop. A routed frame is sent once for each neighbour.
-func frameOn(r exercise.Radio, nodes, reach int) time.Duration {
-	copies := 1
-	if r.Addressing != exercise.Flat {
-		copies = min(nodes-1, cmp.Or(2*reach, nodes))
+// copiesOn is how often a frame is sent on one hop: if it is routed, once for each neighbour.
+func copiesOn(r exercise.Radio, nodes, reach int) int {
+	if r.Addressing == exercise.Flat {
+		return 1
 	}
-	return time.Duration(copies) * (r.Keying + 500*8*time.Second/time.Duration(r.Bps))
+	return min(nodes-1, cmp.Or(2*reach, nodes))
+}
+
+// frameOn is the airtime of a short message on one hop.
+func frameOn(r exercise.Radio, nodes, reach int) time.Duration {
+	return time.Duration(copiesOn(r, nodes, reach)) * (r.Keying + 500*8*time.Second/time.Duration(r.Bps))
 }
