@@ -101,7 +101,12 @@ func (e *Engine) repeatForNewcomers(now Time) {
 		if e.out.find(it.Key) != nil {
 			continue
 		}
+		series := e.confirms.find(it.Key)
 		e.push(now, it, slices.Clone(targets), 0)
+		if series != nil && series.due != never { // a repetition must not postpone its questions
+			series.waiting = slices.Clone(targets)
+			e.confirms.add(series)
+		}
 		if j := e.out.find(it.Key); j != nil { // the losses of a new link are not measured yet
 			j.copies = blindCopies
 		}

@@ -90,6 +90,9 @@ func TestASearchEndsBesideANeighbourThatHearsNothing(t *testing.T) {
 	w.run(time.Minute)
 	w.all[0].writeWaitingFlash()
 	w.run(time.Minute)
+	if !w.all[0].searches(w.now) {
+		t.Fatal("the lone node does not search, want a search")
+	}
 	w.apart, w.deaf = nil, func(_, to int) bool { return to == 1 }
 	w.run(2 * meetingTime)
 	if w.all[0].searches(w.now) {
