@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"outrider/mesh/blob"
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/link"
@@ -20,14 +21,14 @@ type earlyUpload struct {
 }
 
 func takesEarly(l *link.Link) bool {
-	return l != nil && l.Ready && l.Fast() && l.Supports(frame.FeatureEarly)
+	return l != nil && l.Ready && l.Info.Class == cla.LAN && l.Supports(frame.FeatureEarly)
 }
 
 // BeginEarly chooses a neighbour that serves one of the tags. num is 0 if there is none.
 func (fs *Table) BeginEarly(tags []identity.Tag, source step.LeafSource) (id step.LinkID, num uint64) {
 	for l := range fs.links.Ready() {
 		e := &fs.on(l).early
-		if e.source == nil && takesEarly(l) && !l.Peer.AllTags &&
+		if e.source == nil && takesEarly(l) && l.Fast() && !l.Peer.AllTags &&
 			slices.ContainsFunc(tags, func(t identity.Tag) bool { return l.Peer.Serves(fs.tags.Hash(t)) }) {
 			*e = earlyUpload{num: e.num + 1, source: source, limit: 1} // the first leaf is the offer
 			return l.ID, e.num

@@ -75,7 +75,7 @@ func newLink(e *step.Env, id step.LinkID, slot int, p *Peer, info cla.Info) *Lin
 	}
 	return &Link{
 		env: e, began: e.Now, ID: id, Slot: slot, Bit: 1 << slot, Peer: p, Info: info, Timing: timing,
-		limit: newLimit(e.Now, min(rate, timing.rate)), rate: rateMeter{profile: rate, bytesPerSecond: rate, fast: info.Class == cla.LAN},
+		limit: newLimit(e.Now, min(rate, timing.rate)), rate: rateMeter{profile: rate, bytesPerSecond: rate},
 		creditAt: step.Never, progress: e.Now, backoff: timing.Settle,
 	}
 }

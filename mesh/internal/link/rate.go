@@ -15,9 +15,10 @@ const (
 	rateSmoothing = 8 // samples
 	rateKnown     = 6 // samples after which the measured rate is trusted
 
-	// fastRate is the rate in bytes per second from which a spare copy costs less than the round trip
-	// of an offer. It lies above satellite hops and narrowband mesh radios.
-	fastRate = 500_000
+	// Satellite hops and narrowband mesh radios stay below slowRate, in bytes per second. A spare copy
+	// costs more there than the round trip of an offer. A slow link is fast again from fastRate.
+	slowRate = 375_000
+	fastRate = 625_000
 )
 
 // A rateMeter estimates what a link carries while it has something to send.
@@ -28,7 +29,7 @@ type rateMeter struct {
 	span           time.Duration // time under load since the last sample
 	spanBytes      uint64        // bytes credited in that time
 	creditedAt     step.Time     // of the last credit
-	fast           bool          // by the link's class, until the rate is measured
+	slow           bool          // traffic has shown that the link is no LAN
 }
 
 // measured reports whether traffic has loaded the link for long enough to show its rate.
@@ -56,7 +57,10 @@ func (r *rateMeter) credited(now step.Time, frames []inflight, roundTrip time.Du
 	weight := min(r.samples, rateSmoothing)
 	r.bytesPerSecond = max(((weight-1)*r.bytesPerSecond+sample)/weight, MinRate)
 	r.span, r.spanBytes = 0, 0
-	if r.measured() {
-		r.fast = r.bytesPerSecond >= fastRate
+	switch {
+	case r.bytesPerSecond >= fastRate:
+		r.slow = false
+	case r.measured() && r.bytesPerSecond < slowRate:
+		r.slow = true
 	}
 }

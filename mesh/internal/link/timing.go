@@ -64,8 +64,8 @@ func timingOf(c cla.Class, roundTrip time.Duration) Timing {
 	}
 	roundTrip = min(roundTrip, longestRoundTrip)
 	t.Settle = max(t.Settle, settleRoundTrips*roundTrip)
-	t.Query = max(t.Query, queryRoundTrips*roundTrip)
-	t.Direct = max(t.Direct, directRoundTrips*roundTrip)
+	t.Query = min(max(t.Query, queryRoundTrips*roundTrip), RadioQuery) // this and the next also delay other links' bundles
+	t.Direct = min(max(t.Direct, directRoundTrips*roundTrip), RadioQuery)
 	t.Redirect = max(t.Redirect, redirectRoundTrips*roundTrip)
 	t.Stall = max(t.Stall, stallRoundTrips*roundTrip)
 	t.Request = max(t.Request, requestRoundTrips*roundTrip)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/blob"
+	"outrider/mesh/cla"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/swarm"
@@ -179,9 +180,8 @@ func (l *Link) BytesPerSecond() uint64 { return l.rate.bytesPerSecond }
 // RateMeasured reports whether BytesPerSecond comes from traffic, rather than from the link's profile.
 func (l *Link) RateMeasured() bool { return l.rate.measured() }
 
-// Fast reports whether bytes are cheap on the link, as on a LAN. The link's class decides until
-// traffic has shown its rate.
-func (l *Link) Fast() bool { return l.rate.fast }
+// Fast reports whether bytes are cheap on the link: it came as a LAN, and its traffic has not shown otherwise.
+func (l *Link) Fast() bool { return l.Info.Class == cla.LAN && !l.rate.slow }
 
 // BytesInFlight returns how much of the send window is in use.
 func (l *Link) BytesInFlight() int { return l.inflight }
