@@ -137,7 +137,7 @@ export class Turn {
   /** Ends the turn of a page that was frozen. Another page may have sent or discarded a saved recording. */
   leaveHeld() {
     if (!this.#outboxId) {
-      this.#sendAsVoiceNote();
+      this.#endAsVoiceNote();
       return;
     }
     outbox.hide(this.#outboxId, false);
