@@ -97,9 +97,14 @@ func (c *Channel) Check(nodes []identity.NodeID) {
 }
 
 // unicastTargets chooses who gets a copy of its own: first the nodes that are known to need one,
-// then others at random, so that all have their turn.
+// then others at random, so that all have their turn. Of those that have vanished only one gets it,
+// or a unit that has split would spend much of its airtime on the other half.
 func (s *station) unicastTargets(list []*route, size int) (to []netip.AddrPort) {
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	if i := slices.IndexFunc(list, (*route).vanished); i >= 0 {
+		chosen := list[i]
+		list = slices.DeleteFunc(list, func(r *route) bool { return r != chosen && r.vanished() })
+	}
 	most := min(max(int(unicastAirtime/s.airtime(size)), 1), maxUnicastCopies)
 	for _, needed := range []bool{true, false} {
 		for _, r := range list {

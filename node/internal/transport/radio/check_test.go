@@ -62,6 +62,24 @@ func (h *host) reaches(o *host, drops filter) bool {
 
 func noBlocks(h *host) bool { return len(h.Status()[0].Blocks) == 0 }
 
+func TestOneOfTheVanishedNodesGetsAUnicastCopy(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() { a.drops = func(from, to int, _ netip.Addr) bool { return from == 0 || to == 0 } })
+		c := a.hosts[0].Channels()[0]
+		for _, o := range a.hosts[1:] {
+			c.Contact(o.cfg.Self, false)
+		}
+		const broadcasts = 2
+		if got, want := c.SendRedundant([]byte{markFrame, 0}, c.Missing()), broadcasts+3; got != want {
+			t.Errorf("before a check: %d copies, want %d", got, want)
+		}
+		time.Sleep(time.Minute)
+		if got, want := c.SendRedundant([]byte{markFrame, 0}, c.Missing()), broadcasts+1; got != want {
+			t.Errorf("after a check without answers: %d copies, want %d", got, want)
+		}
+	})
+}
+
 func TestChecksFindTheMethodThatWorks(t *testing.T) {
 	for name, c := range map[string]struct {
 		drops filter

@@ -105,6 +105,10 @@ func (r *route) missing(now time.Time) bool {
 	return !r.contact && (r.unicastOnly() || !r.lost.IsZero() && now.Sub(r.lost) < missingFor)
 }
 
+// vanished reports whether the contact has ended and the node has answered no ping of the last check,
+// not even by unicast.
+func (r *route) vanished() bool { return !r.contact && !r.unicastOnly() && r.check.failures > 0 }
+
 // evidenceLife is how long a result holds without news of its node. It outlasts two rechecks.
 func (s *station) evidenceLife() time.Duration { return max(5*time.Minute, 3*s.longestRecheck()) }
 
