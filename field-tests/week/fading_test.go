@@ -27,17 +27,14 @@ type column struct {
 	gap    float64 // metres between two nodes
 	louder float64 // dB by which every second node sends with more power
 	sharp  bool    // no frame crosses more than one gap
-	// longer is added to the 45 s before the first speech. A link that still delivers half of the
-	// beacons takes about a minute to lose its grade.
-	longer time.Duration
 }
 
 var columns = map[string]column{
-	"lucky":      {gap: 160},                      // 96 % of the frames cross one gap, and 5 % two
-	"control":    {gap: 160, sharp: true},         // the same without the lucky frames
-	"half":       {gap: 120, longer: time.Minute}, // 99 % and 51 %
-	"stretched":  {gap: 190},                      // 86 % and 0.2 %
-	"asymmetric": {gap: 160, louder: 6},           // three gaps: 10 % from a loud node, and nothing back
+	"lucky":      {gap: 160},              // 96 % of the frames cross one gap, and 5 % two
+	"control":    {gap: 160, sharp: true}, // the same without the lucky frames
+	"half":       {gap: 120},              // 99 % and 51 %
+	"stretched":  {gap: 190},              // 86 % and 0.2 %
+	"asymmetric": {gap: 160, louder: 6},   // three gaps: 10 % from a loud node, and nothing back
 }
 
 // delivery returns the chance that a frame arrives. Power falls with the third power of the
@@ -99,7 +96,7 @@ func playColumn(t *testing.T, c column, seed uint64) {
 		pages := u.listen(room, net.nodes)
 		u.meet(pages, len(pages))
 		c.stretch(net, seed)
-		time.Sleep(45*time.Second + c.longer)
+		time.Sleep(45 * time.Second)
 
 		var spurts []exercise.Spurt
 		load := u.load(func() {

@@ -102,10 +102,25 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	case needed && i >= 0:
 		e.echoes[i].record = r
 	case needed && (late || now >= n.echoed):
-		e.echoes = append(e.echoes, echo{r, now + e.within(t.window)})
+		e.echoes = append(e.echoes, echo{r, now + e.echoDelay(n, &r)})
 	case i >= 0:
 		e.echoes = slices.Delete(e.echoes, i, i+1)
 	}
+}
+
+// echoDelay is how long an echo waits. All hearers could send one that reports no delay and no rate,
+// and an echo that waits in a radio suppresses no other. So the hearer with the lowest name sends
+// that at once, and the others wait until it is overdue.
+func (e *Engine) echoDelay(sender *neighbour, r *record) time.Duration {
+	t := e.timing()
+	precedes := func(o *neighbour) bool { return o.name < e.cfg.Self && o != sender && o.reaches(sender) }
+	switch {
+	case r.size > 0 || r.rate > 0:
+		return e.within(t.window)
+	case slices.ContainsFunc(e.near.all, precedes):
+		return 3*t.frame + t.slot + e.within(t.window)
+	}
+	return 0
 }
 
 // dropStrayRate adopts the neighbours' rate if most of them state over twice this node's, and no
@@ -171,7 +186,8 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	if after >= len(e.pacer.sizes) {
 		return
 	}
-	flight := e.pacer.echoed(e.seq, after)
+	path := e.pacer.timeEcho(now, r.seq, e.timing().frame)
+	flight := e.pacer.echoed(e.seq, after, now-path)
 	e.talk.waited(now, time.Duration(r.size)*time.Millisecond)
 	if r.rate == 0 && r.size == 0 || !n.echoes.Allow(now, 10*time.Second, 3) {
 		return

@@ -160,6 +160,12 @@ func (w *want) readyAt(near *neighbours) Time {
 	return w.ready
 }
 
+// passedOver reports whether the holder of a file has gone on to other pieces and left this one
+// incomplete. Its repair joins the next request, so that each piece does not need a frame of its own.
+func (w *want) passedOver(now Time, t timing) bool {
+	return w.class == File && w.part != nil && w.tries == 0 && now > w.ready+t.busy
+}
+
 // orderFiles takes the order of the files from the keys of their pieces.
 func (in *inbox) orderFiles(pieces []Key) {
 	in.files = in.files[:0]
@@ -350,7 +356,8 @@ func (in *inbox) fill(now Time, b *builder, wants []*want, last Class, near *nei
 			r.seq = n.seq
 		}
 		for _, w := range wants[i:] {
-			if size := 9 + len(w.missing()); size <= room && w.class == r.class && w.holder() == r.to && w.readyAt(near) <= now {
+			ready := w.readyAt(near) <= now || w.passedOver(now, t)
+			if size := 9 + len(w.missing()); size <= room && w.class == r.class && w.holder() == r.to && ready {
 				r.requests = append(r.requests, request{w.key, w.missing()})
 				room -= size
 				w.asked(now, t)

@@ -80,6 +80,12 @@ func (n *neighbour) reaches(o *neighbour) bool {
 	return n == o || there || back
 }
 
+// hearsOnly reports whether the neighbour lists one node and no other.
+func (n *neighbour) hearsOnly(name Name) bool {
+	_, listed := n.hears[name]
+	return listed && len(n.hears) == 1
+}
+
 // listed takes a NEIGHBOURS record, and the body of its frame's GRADES, if there is one.
 func (n *neighbour) listed(now Time, r *record, grades []byte) {
 	maps.DeleteFunc(n.hears, func(_ Name, l listing) bool { return !r.partial || now-l.at > 64*n.interval })

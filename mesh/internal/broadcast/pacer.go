@@ -9,6 +9,7 @@ import (
 // Shares of the channel, in per cent.
 const (
 	maxShare      = 90
+	twoNodeShare  = 97 // see Engine.highestShare
 	minShare      = 10
 	feedbackShare = 20 // requests and comparisons of all nodes together
 	beaconShare   = 2
@@ -31,10 +32,12 @@ type pacer struct {
 	attempts limit.Bucket // to have urgent messages confirmed
 	turns    int          // frames of others that may still go before our last
 
-	sizes   [256]uint16 // of our last frames, by sequence number
-	flight  int         // bytes of bulk traffic sent since the last frame that was echoed
-	stalls  int         // frames sent beyond the window
-	reacted Time        // echoes before this report congestion that is already answered
+	sizes   [256]uint16   // of our last frames, by sequence number
+	times   [256]Time     // when they were sent
+	fastest time.Duration // from a frame to its echo; 0 before the first
+	flight  int           // bytes of bulk traffic sent since the last frame that was echoed
+	stalls  int           // frames sent beyond the window
+	reacted Time          // echoes before this report congestion that is already answered
 
 	call     Time  // until when speech or a call shares the channel
 	callRate int64 // bytes per second that it leaves
@@ -48,9 +51,9 @@ func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
 }
 
 // sentData notes a frame with content.
-func (p *pacer) sentData(now Time, size int, air time.Duration) {
+func (p *pacer) sentData(now Time, size int, air, highestShare time.Duration) {
 	p.last, p.lastAir, p.lastSize = now, air, size
-	p.share = min(p.share+2, maxShare)
+	p.share = min(p.share+2, highestShare)
 }
 
 // echoEvery is how many bytes may be in flight before an echo is asked for.
@@ -68,10 +71,29 @@ func (p *pacer) sentBulk(size int, air time.Duration, window int) {
 	p.stalled = p.own + air<<p.stalls
 }
 
-// echoed returns how many bytes were sent in the last frames, after one that has arrived.
-func (p *pacer) echoed(last uint16, frames int) (bytes int) {
+// The window allows for a round trip of shortPath. Up to longestPath more is added if it is measured,
+// which covers a satellite hop and limits what late echoes can make a node send.
+const (
+	shortPath   = time.Second / 4
+	longestPath = time.Second
+)
+
+// timeEcho takes the echo of a frame, and returns how much longer than shortPath the round trip is
+// without airtime and queues.
+func (p *pacer) timeEcho(now Time, seq uint16, frame time.Duration) time.Duration {
+	if took := now - p.times[uint8(seq)]; p.fastest == 0 || took < p.fastest {
+		p.fastest = took
+	}
+	return min(max(p.fastest-frame-shortPath, 0), longestPath)
+}
+
+// echoed returns how many bytes were sent in the last frames, after one that has arrived. Those sent
+// after travelling cannot have been echoed even without a queue, and do not count.
+func (p *pacer) echoed(last uint16, frames int, travelling Time) (bytes int) {
 	for i := range frames {
-		bytes += int(p.sizes[uint8(last)-uint8(i)])
+		if seq := uint8(last) - uint8(i); p.times[seq] <= travelling {
+			bytes += int(p.sizes[seq])
+		}
 	}
 	p.flight = min(p.flight, bytes)
 	if p.flight < 2*echoEvery {

@@ -123,6 +123,23 @@ func (e *Engine) doubtSilentLinks(now Time) {
 	}
 }
 
+// watchInterval is the shortest time between two beacons while a node watches its links.
+const watchInterval = time.Second
+
+// watchesLinks reports whether beacons keep their full share of the channel even while it is idle.
+// Speech needs current grades and contacts from its first word on, and beacons are the only samples.
+// On a channel with little room that is worth its airtime only once a link is weak.
+func (e *Engine) watchesLinks() bool {
+	if len(e.talk.state) == 0 {
+		return false
+	}
+	roomy := e.planSpeech().share <= roomyShare
+	return slices.ContainsFunc(e.near.all, func(n *neighbour) bool {
+		weak := metric{self: e.cfg.Self, bothWays: true}.inbound(n) > 1
+		return n.talks && (roomy || weak)
+	})
+}
+
 // hasDetour reports whether another neighbour could relay between this node and n. Otherwise the
 // grade of n can wait for the next periodic list.
 func (t *neighbours) hasDetour(n *neighbour) bool {

@@ -414,3 +414,19 @@ func TestAFullTableIsListedInTheSmallestFrame(t *testing.T) {
 		}
 	}
 }
+
+// Both directions lose three of five frames, and nothing is sent but beacons.
+func TestAnIdleWeakLinkKeepsItsTalkers(t *testing.T) {
+	for seed := range uint64(4) {
+		w := newWorld(t, radio{nodes: 2, bps: 1_000_000}, seed)
+		ears := w.talkers(2)
+		w.fade(byDistance(.4))
+		w.run(idleAfter)
+		bothListen := func() bool {
+			return len(ears[0].states[w.all[1].cfg.Self]) > 0 && len(ears[1].states[w.all[0].cfg.Self]) > 0
+		}
+		if got := w.percentOfTime(bothListen); got < 99 {
+			t.Errorf("seed %d: each knows that the other listens %.1f %% of the time, want 99 %%", seed, got)
+		}
+	}
+}

@@ -280,6 +280,9 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 	}
 	it, ok := e.offered(q.key, r.class, n.name)
 	switch {
+	case ok && r.to == 0 && e.cfg.Packet == nil && n.hearsOnly(e.cfg.Self): // no other holder can answer
+		unheard := e.seq - uint16(len(e.pacer.sizes)) // a search does not say which frames have arrived
+		e.queueRequested(now, n, it, q, unheard)
 	case ok && r.to == 0:
 		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: n.name, left: 1, due: now + e.backoff(t)})
 	case ok && e.cfg.Packet != nil: // only our last frame can have crossed the request
@@ -287,19 +290,25 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 			e.out.request(now, it, n.name, q.missing, e.seq-1, t.frame+t.slot)
 		}
 	case ok:
-		if now < n.repair.Ready(3*repairBurst) {
-			it.Queue = max(it.Queue, File)
-		}
-		inFlight := t.rtt + max(e.pacer.own-now, 0)
-		if e.out.busy(now) != 0 { // more frames follow, and the next request shows what was lost
-			inFlight = 4 * t.rtt
-		}
-		e.out.request(now, it, n.name, q.missing, r.seq, inFlight)
+		e.queueRequested(now, n, it, q, r.seq)
 	case r.class == File:
 		e.host.Relay(q.key, len(e.near.beyond(n)) > 0)
 	case r.class < setCount:
 		e.tellPurged(n, q.key, r.class, now+t.slot+e.backoff(t))
 	}
+}
+
+// queueRequested serves a request on an IP channel. The neighbour made it after the frame heard.
+func (e *Engine) queueRequested(now Time, n *neighbour, it Item, q request, heard uint16) {
+	if now < n.repair.Ready(3*repairBurst) {
+		it.Queue = max(it.Queue, File)
+	}
+	rtt := e.timing().rtt
+	inFlight := rtt + max(e.pacer.own-now, 0)
+	if e.out.busy(now) != 0 { // more frames follow, and the next request shows what was lost
+		inFlight = 4 * rtt
+	}
+	e.out.request(now, it, n.name, q.missing, heard, inFlight)
 }
 
 // backoff is this node's place in the window until its next frame.

@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	pairEvery = 8               // frames of bulk traffic for each packet pair
-	idleAfter = 5 * time.Minute // without news, after which beacons slow down
+	pairEvery   = 8               // frames of bulk traffic for each packet pair
+	digestEvery = 4               // frames of a file for each digest
+	idleAfter   = 5 * time.Minute // without news, after which beacons slow down
 )
 
 // Poll returns a frame to send now, or nil and the time at which to poll again. The
@@ -69,7 +70,8 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if b.empty() { // what was due has turned out to be needless
 		return nil, now + time.Millisecond
 	}
-	if beacon > now {
+	digestDue := b.payload[File] == 0 || e.seq%digestEvery == 0
+	if beacon > now && digestDue {
 		e.fillDigest(now, b)
 	}
 	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 {
@@ -306,7 +308,11 @@ func (e *Engine) listPeriod(now Time) time.Duration {
 
 // interval is the longest time between two digests of this node.
 func (e *Engine) interval(now Time) time.Duration {
-	d := max(e.meter.air(50)*time.Duration(max(len(e.near.all)+1, 2))*100/beaconShare, 2*time.Second)
+	d := e.meter.air(50) * time.Duration(max(len(e.near.all)+1, 2)) * 100 / beaconShare
+	if e.watchesLinks() {
+		return min(max(d, watchInterval), 500*time.Second)
+	}
+	d = max(d, 2*time.Second)
 	if now-e.active > idleAfter {
 		d *= 3
 	}
@@ -326,6 +332,15 @@ func (e *Engine) fillDigest(now Time, b *builder) {
 	if share := e.calls.share(now); share > 0 && now < e.calls.at+callReport {
 		b.add(record{kind: kindCalls, size: share})
 	}
+}
+
+// highestShare leaves less of the channel free between two nodes that are alone on it, since no third
+// needs a turn. A small error in the rate then builds a queue of some frames, so these must be short.
+func (e *Engine) highestShare() time.Duration {
+	if len(e.near.all) == 1 && e.near.all[0].hearsOnly(e.cfg.Self) && !e.frameDelaysSpeech() {
+		return twoNodeShare
+	}
+	return maxShare
 }
 
 // finish writes the header and accounts for the frame.
@@ -353,13 +368,14 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	size := len(b.buf)
 	air := e.meter.air(size)
 	e.pacer.sizes[uint8(e.seq)] = uint16(size + e.cfg.Overhead)
+	e.pacer.times[uint8(e.seq)] = now
 	e.pacer.sent(now, air-air/16+e.within(air/8), len(e.near.all)) // two senders must not stay in step
 	e.startup.sent(now, e.timing().frame)
 	if b.payload != (usage{}) {
-		e.pacer.sentData(now, size, air)
+		e.pacer.sentData(now, size, air, e.highestShare())
 	}
 	if busy != 0 {
-		e.pacer.sentBulk(size+e.cfg.Overhead, air, 2*echoEvery+int(e.meter.rate/4))
+		e.pacer.sentBulk(size+e.cfg.Overhead, air, 2*echoEvery+int(e.meter.rate*int64(shortPath)/int64(time.Second)))
 	}
 	if b.talk {
 		e.meter.usedFor(now, TalkUse, air)

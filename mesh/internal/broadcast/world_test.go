@@ -20,6 +20,7 @@ type radio struct {
 	chain      bool
 	frame      int
 	keying     time.Duration
+	delay      time.Duration // of each frame, besides the usual 20 ms
 }
 
 const testOverhead = 124
@@ -132,7 +133,7 @@ func (w *world) newMedium() *halfduplex.Channel[queued] {
 }
 
 func (w *world) receive(from, to int, q queued) {
-	w.after(20*time.Millisecond+time.Duration(w.rand.Int64N(3e6)), func() {
+	w.after(w.delay+20*time.Millisecond+time.Duration(w.rand.Int64N(3e6)), func() {
 		if err := w.all[to].Receive(w.now, w.now, w.all[from].cfg.Self, q.frame); err != nil {
 			w.t.Fatal(err)
 		}
