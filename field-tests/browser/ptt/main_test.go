@@ -94,11 +94,11 @@ func (r radio) says(words string) {
 }
 
 // said is says for the result of a press, which is shown for a few seconds only.
-// It finds all that was shown since forget.
+// It finds all that was shown since forget, without the marks that isolate names.
 func (r radio) said(words string) {
 	r.TB.Helper()
 	r.says("")
-	r.until(fmt.Sprintf(`[...ear.states].join().includes(%q)`, words))
+	r.until(fmt.Sprintf(`[...ear.states].join().replace(/[\u2068\u2069]/g, '').includes(%q)`, words))
 }
 
 func (r radio) until(what string) {

@@ -85,13 +85,29 @@ func (d *day) allHear() {
 	bob.hears(alice)
 }
 
+// namesAsMissing waits until the status line and the channel's settings show that one member, and
+// no other, has not confirmed the last transmission.
+func (r radio) namesAsMissing(user string) {
+	r.TB.Helper()
+	r.said("Not confirmed by " + user + ". A voice note follows.")
+	r.Judge("net-missed")
+	r.Tap("#net-sheet", "")
+	r.Shows("#net-people", "did not confirm your last transmission")
+	marked := rig.Eval[[]string](r.Screen, `[...document.querySelectorAll('#net-people li')].map((li) => li.textContent).filter((text) => text.includes('did not confirm'))`)
+	if len(marked) != 1 || !strings.Contains(marked[0], user) {
+		r.TB.Errorf("the settings mark %q, want only %s", marked, user)
+	}
+	r.Judge("net-missed-sheet")
+	r.Tap("dialog .close", "")
+}
+
 func (d *day) aLinkIsCut() {
 	alice, bob, carol := d.alice, d.bob, d.carol
 	finish := alice.hold(alice.HoldKey("Space"))
 	carol.until(`ear.decoded >= 20`)
 	bob.who.Run("link", "down", d.charlie)
 	finish()
-	alice.said("A voice note follows")
+	alice.namesAsMissing("carol")
 	bob.hears(alice)
 	carol.Lacks("#net-state", "alice")
 	live, all := rig.Eval[int](carol.Screen, `ear.spans.length`), rig.Eval[int](alice.Screen, `ear.frames.length`)
@@ -190,6 +206,7 @@ func (d *day) wrongKeys() {
 	if n := rig.Eval[int](carol.Screen, `ear.decoded`); n > 0 {
 		d.Errorf("%d frames were decoded", n)
 	}
+	alice.said("Not confirmed by carol.")
 	d.noted(1)
 	carol.hears(alice)
 }
