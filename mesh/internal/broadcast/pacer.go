@@ -46,8 +46,12 @@ type pacer struct {
 func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
 	p.turns, p.leaves = neighbours, max(p.leaves+air/2, now)+air/2
 	p.rest = air / 2
-	p.own = max(p.own, now) + air*100/p.share
-	p.shared = max(p.shared, now) + air*100/p.share
+	earliest := now
+	if p.share > maxShare { // no other sender would use the time that a late timer has left
+		earliest -= air / 2
+	}
+	p.own = max(p.own, earliest) + air*100/p.share
+	p.shared = max(p.shared, earliest) + air*100/p.share
 }
 
 // sentData notes a frame with content.

@@ -47,3 +47,15 @@ func TestOneHearerEchoesAFile(t *testing.T) {
 		}
 	}
 }
+
+func TestLateTimersDoNotSlowAFileBetweenTwoNodes(t *testing.T) {
+	const frames, air = 100, 40 * time.Millisecond
+	p, now := pacer{share: twoNodeShare}, Time(0)
+	for range frames {
+		p.sent(now, air, 1)
+		now = p.own + air/4
+	}
+	if most := frames*air*100/twoNodeShare + air/4; now > most {
+		t.Errorf("%d frames take %v, want %v at most", frames, now, most)
+	}
+}
