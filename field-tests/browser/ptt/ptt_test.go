@@ -92,10 +92,13 @@ func (r radio) namesAsMissing(user string) {
 	r.said("Not confirmed by " + user + ". A voice note follows.")
 	r.Judge("net-missed")
 	r.Tap("#net-sheet", "")
-	r.Shows("#net-people", "did not confirm your last transmission")
-	marked := rig.Eval[[]string](r.Screen, `[...document.querySelectorAll('#net-people li')].map((li) => li.textContent).filter((text) => text.includes('did not confirm'))`)
+	r.Shows("#net-people", "Did not confirm your last transmission")
+	marked := rig.Eval[[]string](r.Screen, `[...document.querySelectorAll('#net-people li')].map((li) => li.textContent).filter((text) => text.includes('Did not confirm'))`)
 	if len(marked) != 1 || !strings.Contains(marked[0], user) {
 		r.TB.Errorf("the settings mark %q, want only %s", marked, user)
+	}
+	if width := rig.Eval[float64](r.Screen, `document.querySelector('.net-missed ~ input').offsetWidth`); width < 100 {
+		r.TB.Errorf("beside the mark, name and volume are %.0f px wide, want 100 at least", width)
 	}
 	r.Judge("net-missed-sheet")
 	r.Tap("dialog .close", "")

@@ -17,6 +17,9 @@ export class Missed {
   /** @type {number | null} */
   #shownSince = null;
 
+  /** @param {string} user */
+  has(user) { return this.members.some((m) => m.user === user); }
+
   /**
    * Call when the wait for a transmission's confirmations ends.
    * @param {Member[]} unconfirmed @param {number} nowMs

@@ -154,7 +154,7 @@ function showSettings(net) {
   const recent = h('section', h('h3', t('net.history')), replays);
   const paint = () => {
     reconcile(list, net.members.filter((m) => m.user !== net.user), (/** @type {any} */ m) => m.user,
-      (/** @type {any} */ m) => `${memberStatus(net, m.user)} ${m.name}`, (/** @type {any} */ m) => memberRow(m, memberStatus(net, m.user)));
+      (/** @type {any} */ m) => `${net.listens(m.user)} ${net.missed.has(m.user)} ${m.name}`, (/** @type {any} */ m) => memberRow(net, m));
     reconcile(replays, net.player.history, (/** @type {Played} */ x) => x.spurt.user + x.spurt.id, (/** @type {Played} */ x) => x.spurt.frames.length, (/** @type {Played} */ x) => replayRow(net, x));
     recent.hidden = net.player.history.length === 0;
   };
@@ -176,15 +176,8 @@ function replayRow(net, { spurt, at }) {
     h('span', { class: 'quiet' }, minutes(spurt.frames.length * FRAME_S)), h('span', { class: 'row-time' }, clock(new Date(at).toISOString()))));
 }
 
-/** @param {Net} net @param {string} user */
-function memberStatus(net, user) {
-  const status = t(net.listens(user) ? 'net.listens' : 'net.away');
-  const missed = net.missed.members.some((m) => m.user === user);
-  return missed ? t('net.missed', { status }) : status;
-}
-
-/** @param {import('./net.mjs').Member} m @param {string} status */
-function memberRow(m, status) {
+/** @param {Net} net @param {import('./net.mjs').Member} m */
+function memberRow(net, m) {
   const who = { id: m.user, name: m.name };
   const percent = h('span', { class: 'quiet' }, percentText(sound.volumeOf(m.user)));
   const volume = h('input', { type: 'range', min: 20, max: 200, step: 20, value: sound.volumeOf(m.user), 'aria-label': t('net.volume', { name: nameText(who) }), 'data-focus': 'volume' });
@@ -194,7 +187,9 @@ function memberRow(m, status) {
     replace(percent, percentText(Number(volume.value)));
     save();
   });
-  return h('li', name(who), h('span', { class: 'quiet' }, status), volume, percent);
+  const status = h('span', { class: 'quiet' }, t(net.listens(m.user) ? 'net.listens' : 'net.away'));
+  const missed = net.missed.has(m.user) ? [h('span', { class: 'net-missed' }, t('net.missed'))] : [];
+  return h('li', name(who), status, ...missed, volume, percent);
 }
 
 const bar = h('nav', { class: 'net-bar', id: 'nets' });

@@ -35,7 +35,7 @@ export default {
   'net.how': 'Listeners hear you live. Everybody else gets a voice note.',
   'net.listens': 'listens',
   'net.away': 'gets voice notes',
-  'net.missed': '{status}; did not confirm your last transmission',
+  'net.missed': 'Did not confirm your last transmission',
   'net.volume': 'Volume of {name}',
   'net.headset': 'Talk with the headset’s button',
   'net.keys': 'On a headset, one press begins and the next ends. On a keyboard, hold the space bar, or F8 while you type.',
