@@ -51,7 +51,11 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	excess, gap := n.delay.excess(at, h.clock), at-m.arrived
 	queued := excess > gap+gap/8+10*time.Millisecond
 	behindOwn := excess > at-n.lastAt && h.flags&flagPaired == 0 // otherwise it waited for others, and slowing its sender is no cure
-	if n.confirmed && 4*size >= e.frameSize() && (paired || queued || gap < m.air(size)*2/3) {
+	showsRate := paired || queued || gap < m.air(size)*2/3
+	if n.confirmed && m.slots.note(now, size+m.overhead, gap, m.rate) { // a short gap or wait may be due to the slots alone
+		showsRate = paired || lost == 0 && excess > gap+slotJitter
+	}
+	if n.confirmed && 4*size >= e.frameSize() && showsRate {
 		m.sample(now, size, gap)
 		period := e.probePeriod()
 		if m.differs(m.samples[0], 100) {
