@@ -104,7 +104,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	sending := h.busy != 0 || paired || speaking
 	switch needed := sending && (r.size > 0 || r.rate > 0) || h.flags&flagEchoWanted != 0; {
 	case needed && i >= 0:
-		e.echoes[i].record = r
+		e.echoes[i] = echo{r, min(e.echoes[i].due, now+e.echoDelay(n, &r))}
 	case needed && (late || now >= n.echoed):
 		e.echoes = append(e.echoes, echo{r, now + e.echoDelay(n, &r)})
 	case i >= 0:
@@ -183,7 +183,10 @@ func (e *Engine) fillEchoes(now Time, b *builder) {
 // onEcho believes one neighbour only so often and so far: it could be lying.
 func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	if r.to != e.cfg.Self {
-		e.echoed(now, r.to)
+		reports := func(x echo) bool { return x.to == r.to && x.size > 0 }
+		if r.size > 0 || !slices.ContainsFunc(e.echoes, reports) { // an echo without a delay replaces none with one
+			e.echoed(now, r.to)
+		}
 		return
 	}
 	after := int(e.seq - r.seq)
@@ -191,7 +194,7 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 		return
 	}
 	path := e.pacer.timeEcho(now, r.seq, e.timing().frame)
-	flight := e.pacer.echoed(e.seq, after, now-path)
+	e.pacer.echoed(e.pacer.sentUntil(e.seq, after, now-path)) // later frames cannot have been echoed even without a queue
 	e.talk.waited(now, time.Duration(r.size)*time.Millisecond)
 	if r.rate == 0 && r.size == 0 || !n.echoes.Allow(now, 10*time.Second, 3) {
 		return
@@ -200,7 +203,8 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 		e.meter.adopt(min(max(unpackRate(r.rate), e.near.rate()/8), max(e.near.rate(), e.meter.rate)*8))
 	}
 	if r.size > 0 {
-		drain := min(e.meter.air(max(flight-2*e.frameSize(), 0)), 30*time.Second) // some has gone since
+		flight := e.pacer.sentUntil(e.seq, after, now)
+		drain := min(max(e.meter.air(max(flight-2*e.frameSize(), 0))-path, 0), 30*time.Second) // some has gone since
 		n.echoes.Charge(now, 3*drain)
 		e.pacer.congested(now, drain, e.timing().rtt)
 	}

@@ -91,19 +91,22 @@ func (p *pacer) timeEcho(now Time, seq uint16, frame time.Duration) time.Duratio
 	return min(max(p.fastest-frame-shortPath, 0), longestPath)
 }
 
-// echoed returns how many bytes were sent in the last frames, after one that has arrived. Those sent
-// after travelling cannot have been echoed even without a queue, and do not count.
-func (p *pacer) echoed(last uint16, frames int, travelling Time) (bytes int) {
+// sentUntil returns how many bytes of the last frames were sent until a time.
+func (p *pacer) sentUntil(last uint16, frames int, until Time) (bytes int) {
 	for i := range frames {
-		if seq := uint8(last) - uint8(i); p.times[seq] <= travelling {
+		if seq := uint8(last) - uint8(i); p.times[seq] <= until {
 			bytes += int(p.sizes[seq])
 		}
 	}
+	return bytes
+}
+
+// echoed takes how many bytes are still in flight behind a frame that has arrived.
+func (p *pacer) echoed(bytes int) {
 	p.flight = min(p.flight, bytes)
 	if p.flight < 2*echoEvery {
 		p.stalled = 0
 	}
-	return bytes
 }
 
 // heard counts another node's frame. If one of ours is still in the radio, that has had

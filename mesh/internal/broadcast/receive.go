@@ -279,8 +279,10 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 		}
 	}
 	it, ok := e.offered(q.key, r.class, n.name)
+	onlyHolder := r.to == 0 && e.cfg.Packet == nil && n.hearsOnly(e.cfg.Self)
+	sendsFile := func(j *job) bool { return j.Class == File && j.since < now } // a later file has to wait for its request
 	switch {
-	case ok && r.to == 0 && e.cfg.Packet == nil && n.hearsOnly(e.cfg.Self): // no other holder can answer
+	case ok && onlyHolder && (it.Class != File || !slices.ContainsFunc(e.out.jobs, sendsFile)):
 		unheard := e.seq - uint16(len(e.pacer.sizes)) // a search does not say which frames have arrived
 		e.queueRequested(now, n, it, q, unheard)
 	case ok && r.to == 0:
