@@ -16,11 +16,12 @@ import (
 // A medium describes a path for tests in virtual time. Its queue is unlimited, and the nodes are
 // not told its rate: they see what a node with default settings sees, a LAN.
 type medium struct {
-	bps   int           // bits per second in each direction
-	delay time.Duration // one way
-	slot  time.Duration // TDMA: a frame arrives at the end of its sender's next slot
-	slots int           // in one TDMA cycle
-	fade  int           // the rate falls to 1/fade and recovers, in steps of a second
+	bps       int           // bits per second in each direction
+	delay     time.Duration // one way
+	slot      time.Duration // TDMA: a frame arrives at the end of its sender's next slot
+	slots     int           // in one TDMA cycle
+	fade      int           // the rate falls to 1/fade and recovers, in steps of a second
+	lossEvery int           // one packet in so many is lost, and repaired after a round trip; later ones wait for it
 
 	detourFrom, detour time.Duration // from this time on, the delay is longer by so much
 }
@@ -91,6 +92,7 @@ func (m medium) connectThrough(t testing.TB, radio *transmitter, a, b *testNode)
 	var wg sync.WaitGroup
 	serve := func(n *testNode, l *mediumLink) {
 		l.medium, l.closed, l.end = m, closed, end
+		l.losses = rand.New(rand.NewPCG(uint64(l.slotIndex), 1))
 		wg.Go(func() { _ = n.AddLink(context.Background(), l) })
 	}
 	serve(a, &mediumLink{transmitter: radio, peer: b.id, out: there, in: back})
@@ -114,6 +116,7 @@ type mediumLink struct {
 	*transmitter
 	peer      identity.NodeID
 	slotIndex int
+	losses    *rand.Rand
 	out, in   chan flight
 	closed    chan struct{}
 	end       func()
@@ -137,6 +140,11 @@ func (l *mediumLink) Send(_ context.Context, frame []byte) error {
 	l.free = left
 	l.mu.Unlock()
 	arrival := left + l.delay
+	for range (len(frame) + packetPayload - 1) / packetPayload {
+		if l.lossEvery > 0 && l.losses.IntN(l.lossEvery) == 0 {
+			arrival = left + l.delay + l.roundTrip()
+		}
+	}
 	if left >= l.detourFrom {
 		arrival += l.detour
 	}

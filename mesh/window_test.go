@@ -2,6 +2,7 @@ package mesh_test
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -242,6 +243,30 @@ func TestFileAloneKeepsItsRateOnALongerPath(t *testing.T) {
 	}
 }
 
+// The repair of a lost packet delays the frames behind it, which is no reason to send less.
+func TestFileKeepsUpWithTCPOnALossyPath(t *testing.T) {
+	for _, m := range []medium{
+		{bps: 2_000_000, delay: 320 * time.Millisecond, lossEvery: 100},
+		{bps: 2_000_000, delay: 320 * time.Millisecond, lossEvery: 10},
+		{bps: 256_000, delay: 320 * time.Millisecond, lossEvery: 20},
+		{bps: 128_000, delay: 320 * time.Millisecond, slot: 40 * time.Millisecond, slots: 6, lossEvery: 20},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newLinkedPair(t, 1)
+			m.connect(t, p.a, p.b)
+			// The rate of TCP, by Mathis, Semke, Mahdavi and Ott (1997).
+			tcp := min(1.22*packetPayload*math.Sqrt(float64(m.lossEvery))/m.roundTrip().Seconds(), float64(m.bps/8))
+			size := int(60 * tcp)
+			took, p95 := p.flashesUntil(p.file(size))
+			share := int(100 * time.Minute / took)
+			t.Logf("%v, one packet in %d lost: file at %d %% of TCP, FLASH p95 %v", m, m.lossEvery, share, p95)
+			if share < 85 {
+				t.Errorf("file at %d %% of TCP's rate, want at least 85 %%", share)
+			}
+		})
+	}
+}
+
 func TestWindowGrowsToALANAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 4 << 20
@@ -277,7 +302,7 @@ func TestFlashOvertakesFilesForSeveralNeighbours(t *testing.T) {
 				idle := make(chan time.Duration, 1)
 				time.AfterFunc(time.Minute, func() { idle <- time.Minute })
 				_, alone := p.flashesUntil(idle) // it depends on the order in which the neighbours get their copies
-				time.Sleep(10 * time.Minute) // files have their larger window again
+				time.Sleep(10 * time.Minute)     // files have their larger window again
 				var last <-chan time.Duration
 				for i, n := range others {
 					last = p.fileTo(p.a, n, tagOf(13+byte(i)), m.bps/8*30)
