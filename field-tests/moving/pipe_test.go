@@ -22,6 +22,7 @@ const (
 type pipeCase struct {
 	name      string
 	radio     radio
+	others    int // further nodes on the radio, which read the FLASH texts but not the file
 	fileBytes int
 	// flashEvery is long enough that the FLASH texts take little of the link from the file.
 	flashEvery time.Duration
@@ -31,6 +32,7 @@ type pipeCase struct {
 var pipeCases = []pipeCase{
 	{name: "slots-256k", radio: slotted(256_000), fileBytes: 2_000_000, flashEvery: 3 * time.Second, short: true},
 	{name: "satellite-2M", radio: satellite(2_000_000), fileBytes: 3_750_000, flashEvery: time.Second, short: true},
+	{name: "slots-of-four", radio: slotted(256_000), others: 2, fileBytes: 2_000_000, flashEvery: 3 * time.Second},
 	{name: "slots-64k", radio: slotted(64_000), fileBytes: 120_000, flashEvery: 5 * time.Second},
 	{name: "satellite-256k", radio: satellite(256_000), fileBytes: 1_000_000, flashEvery: 3 * time.Second},
 }
@@ -43,7 +45,7 @@ func TestPipe(t *testing.T) {
 			if !c.short {
 				longFormOnly(t)
 			}
-			eachSeedInParallel(t, func(t *testing.T, seed uint64) { play(t, c.radio, 2, seed, c.script) })
+			eachSeedInParallel(t, func(t *testing.T, seed uint64) { play(t, c.radio, 2+c.others, seed, c.script) })
 		})
 	}
 }
