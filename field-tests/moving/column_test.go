@@ -50,7 +50,7 @@ func voiceScript(u *unit) {
 func TestColumn(t *testing.T) {
 	longFormOnly(t)
 	t.Run("fast", func(t *testing.T) {
-		eachSeed(t, func(t *testing.T, seed uint64) { play(t, fastRadio, columnNodes, seed, columnScript) })
+		eachSeedInParallel(t, func(t *testing.T, seed uint64) { play(t, fastRadio, columnNodes, seed, columnScript) })
 	})
 	// With files on 802.11, the simulator needs a processor for itself, so no other run is in parallel.
 	t.Run("802.11g", func(t *testing.T) {
