@@ -27,6 +27,10 @@ const (
 	mailWaits = 30 * time.Second
 	// minContactPings must be answered in a pass, or the radios have had no contact to speak of.
 	minContactPings = 4
+
+	// The first seconds of a contact keep an 802.11 simulator busy, so parallel seeds pass one after another.
+	stagger        = 5 * time.Second
+	staggeredSeeds = 8
 )
 
 // Vehicles pass a post after an absence. A FLASH waits on each side, and crosses at once.
@@ -42,7 +46,10 @@ func TestDrive(t *testing.T) {
 			passes := setting(t, "MOVING_PASSES", 20)
 			absence := time.Duration(setting(t, "MOVING_AWAY_S", 300)) * time.Second
 			eachSeedInParallel(t, func(t *testing.T, seed uint64) {
-				play(t, c.radio, 2*c.groupSize, seed, func(u *unit) { newDrive(u).script(passes, absence) })
+				play(t, c.radio, 2*c.groupSize, seed, func(u *unit) {
+					u.pause(time.Duration(seed%staggeredSeeds) * stagger)
+					newDrive(u).script(passes, absence)
+				})
 			})
 		})
 	}
