@@ -19,9 +19,10 @@ const (
 	itemOverhead = 80      // bytes of an item besides its payload, about
 
 	// How many round trips an item waits for others. A fast link thus adds no delay.
-	lingerMail       = 1
-	lingerBackground = 20                     // positions, receipts and purge records
-	lingerFrom       = 200 * time.Millisecond // the round trip from which they wait longer than mail
+	lingerMail         = 1
+	lingerBackground   = 20                     // positions, receipts and purge records
+	lingerFrom         = 200 * time.Millisecond // the round trip from which they wait longer than mail
+	lingerRoundTripMax = time.Second            // a longer round trip counts as this
 )
 
 // errUnbatched: the item has to be published by itself.
@@ -135,7 +136,7 @@ func (e *Edge) putBatched(ctx context.Context, it Item) (fate Fate, err error) {
 		if !s.feeds.Load() || !e.TakesMail() {
 			return errUnbatched
 		}
-		b, place := s.batches.add(it, it.linger(s.roundTrip()), e.uploads.size()/4, func(b *batch) ([]byte, error) { return e.sendBatch(s, b) })
+		b, place := s.batches.add(it, it.linger(s.roundTrip()), max(e.uploads.size()/4, pieceSize), func(b *batch) ([]byte, error) { return e.sendBatch(s, b) })
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

@@ -91,12 +91,7 @@ const (
 	fullMaxWaiters = 64               // most uploads of mail that wait; the others fail with ErrFull
 	fullMaxBytes   = 1 << 20          // their total size
 
-	// Bytes in flight; see flowWindow.
-	windowInitial = 32 << 10
-	windowMin     = 2 * pieceSize
-	windowMax     = maxItemsInFlight * 64 << 10
-	fastAnswer    = time.Second     // a faster answer grows the window
-	slowAnswer    = 3 * time.Second // a slower answer shrinks it
+	windowMax = maxItemsInFlight * 64 << 10 // most bytes in flight in one direction; see flowWindow
 
 	askOverhead       = 400             // bytes of subjects and TLS records around a request and its answer
 	serviceGrace      = 5 * time.Second // how long requests fail before Status reports it; an election is shorter

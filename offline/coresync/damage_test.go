@@ -82,7 +82,7 @@ func TestDamagedItemsCountAsAbsentAndAreStoredAgain(t *testing.T) {
 	items := []Item{{Bundle: &text}, {Purge: &record}}
 	names := []Name{{Tag: text.Header.Tag, ID: text.ID()}, {Tag: record.Header.Tag, ID: record.ID(), Purge: true}}
 	d, chunks := file(t, 2*chunkLeaves*blob.LeafSize+100)
-	if _, err := e.putPieces(ctx, storedChunk{e.Node(), d.Root, 0}, chunks[0].append(nil)); err != nil {
+	if _, err := e.putPieces(ctx, storedChunk{e.Node(), d.Root, 0}, chunks[0].append(nil), func() {}); err != nil {
 		t.Fatal(err)
 	}
 	sound := mail(t, newTag(), 100)

@@ -58,7 +58,7 @@ type Edge struct {
 
 	uploads, downloads *flowWindow           // bound the bytes in flight of uploads, and of file downloads
 	gates              map[string]*spaceGate // by stream name; hold uploads back while the stream is full
-	inPieces           chan struct{}         // semaphore: one chunk at a time is uploaded in pieces
+	inPieces           chan struct{}         // semaphore: held by the chunk whose pieces are being uploaded, until it nears its end
 
 	condition, progress wake.Signal // see ConditionChanged and Progressed
 
@@ -157,7 +157,7 @@ func (e *Edge) Poke() {
 // of routes from which route was taken.
 func (e *Edge) open(ctx context.Context, route way.Way, ways []way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
-	s := &session{ways: ways, quickest: fastAnswer, node: e.seed.Node, ctx: sctx, cancel: cancel, inFlight: map[uint64]*pendingPublish{}}
+	s := &session{ways: ways, quickest: lingerRoundTripMax, node: e.seed.Node, ctx: sctx, cancel: cancel, inFlight: map[uint64]*pendingPublish{}}
 	s.condition = &e.condition
 	e.setHandshakeErr(nil)
 	nc, monitor, err := dial(e.cfg, route, e.seed, e.trust, e.meter, e.pingTime(), s.onAsyncError, func() { cancel(errCut) })
@@ -203,6 +203,7 @@ func (e *Edge) serve(s *session) {
 	var watcher sync.WaitGroup
 	watcher.Go(s.watchPublishes)
 	watcher.Go(func() { s.keepAlive(e.pingTime()) })
+	watcher.Go(func() { e.followRoundTrip(s) })
 	watcher.Go(func() { e.enforcePolicy(s) })
 	watcher.Go(func() { e.keepRegistered(s) })
 	defer watcher.Wait()

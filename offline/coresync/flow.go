@@ -7,26 +7,26 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/offline/inflight"
 )
 
 // A flowWindow is a congestion window: it bounds the bytes in flight in one direction of the
-// link. It aims to keep the link busy with no more data than the link carries in a second or
-// two, because data in flight delays more urgent messages and is wasted by a disconnect.
+// link. It keeps the link busy with a short queue, by the rule of package inflight,
+// because data in flight delays more urgent messages and is wasted by a disconnect.
 //
-// Callers acquire a slot before sending and release it after the answer. Fast answers grow the
-// window, and slow ones halve it. FLASH messages, the highest precedence, never wait. Bundles
+// Callers acquire a slot before sending and release it after the answer.
+// FLASH messages, the highest precedence, never wait. Bundles
 // that start an epoch (a sender's new key) rank as FLASH but do wait, at the head of the queue:
 // a node that reconnects may have hundreds, which would delay real FLASH messages.
 type flowWindow struct {
 	fit func(limit int) int // lowers the limit on a metered link
 
 	mu            sync.Mutex
-	limit         int           // window size in bytes
+	answered      inflight.Meter
 	bytesInFlight int           // bytes in flight
 	itemsInFlight int           // items in flight
 	idleRTT       time.Duration // round-trip time of the idle link
-	shrunkAt      time.Time     // when limit was last halved
-	arrived       uint64        // slots requested so far
+	arrived       uint64        // places given out so far
 	waiting       []*windowSlot // sorted; the first is admitted next
 }
 
@@ -34,19 +34,18 @@ type flowWindow struct {
 // fields, and the window the second.
 type windowSlot struct {
 	precedence bundle.Precedence
-	bulk       bool // part of a file; goes after other messages of its precedence
-	mustWait   bool // must wait for space even if it ranks as FLASH
-	size       int  // bytes
-	extraItems int  // items of a batch beyond the first
+	bulk       bool   // part of a file; goes after other messages of its precedence
+	mustWait   bool   // must wait for space even if it ranks as FLASH
+	size       int    // bytes
+	extraItems int    // items of a batch beyond the first
+	seq        uint64 // place among equals, from nextPlace; 0 for the order of arrival
 
-	seq           uint64        // order of arrival
-	admitted      chan struct{} // closed on admission
-	admittedAt    time.Time     // zero until admission
-	windowLimited bool          // at admission, others were waiting or the window was over half full
+	admitted   chan struct{} // closed on admission
+	admittedAt time.Time     // zero until admission
 }
 
 func newFlowWindow() *flowWindow {
-	return &flowWindow{limit: windowInitial, fit: func(limit int) int { return limit }}
+	return &flowWindow{fit: func(limit int) int { return limit }}
 }
 
 // compare orders waiting slots: by precedence, then mail before files, then by arrival.
@@ -58,17 +57,27 @@ func (p *windowSlot) compare(q *windowSlot) int {
 		return 1
 	case p.bulk != q.bulk:
 		return -1
-	case p.seq < q.seq:
+	case p.seq <= q.seq:
 		return -1
 	}
 	return 1
 }
 
+// nextPlace returns a value for windowSlot.seq. Messages that share it go before all later ones.
+func (f *flowWindow) nextPlace() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.arrived++
+	return f.arrived
+}
+
 // acquire waits until the message may be sent. If acquire returns nil, the caller must call release.
 func (f *flowWindow) acquire(ctx context.Context, p *windowSlot) error {
+	if p.seq == 0 {
+		p.seq = f.nextPlace()
+	}
+	p.admitted = make(chan struct{})
 	f.mu.Lock()
-	f.arrived++
-	p.seq, p.admitted = f.arrived, make(chan struct{})
 	if p.precedence == bundle.Flash && !p.mustWait || len(f.waiting) == 0 && f.fits(p) {
 		f.admit(p)
 		f.mu.Unlock()
@@ -92,15 +101,20 @@ func (f *flowWindow) acquire(ctx context.Context, p *windowSlot) error {
 	return ctx.Err()
 }
 
-// fits reports whether the window has space for p. An empty window admits any size. f.mu must
-// be held.
+// limit returns the window's size in bytes. f.mu must be held.
+func (f *flowWindow) limit() int {
+	return f.fit(min(f.answered.Limit(time.Now(), f.idleRTT), windowMax))
+}
+
+// fits reports whether the window has space for at least half of p, so that it is full on average
+// whatever the size of its messages. An empty window admits any size. f.mu must be held.
 func (f *flowWindow) fits(p *windowSlot) bool {
-	return f.itemsInFlight == 0 || f.itemsInFlight+p.extraItems < maxItemsInFlight && f.bytesInFlight+p.size <= f.fit(f.limit)
+	return f.itemsInFlight == 0 || f.itemsInFlight+p.extraItems < maxItemsInFlight && f.bytesInFlight+p.size/2 <= f.limit()
 }
 
 // admit counts p as in flight and wakes its sender. f.mu must be held.
 func (f *flowWindow) admit(p *windowSlot) {
-	p.admittedAt, p.windowLimited = time.Now(), len(f.waiting) > 0 || 2*(f.bytesInFlight+p.size) > f.limit
+	p.admittedAt = time.Now()
 	f.bytesInFlight += p.size
 	f.itemsInFlight += 1 + p.extraItems
 	close(p.admitted)
@@ -117,34 +131,31 @@ func (f *flowWindow) free(p *windowSlot) {
 	}
 }
 
-// release frees a slot. If the message was answered, its round-trip time adjusts the window.
+// release frees a slot. Only a message that was answered counts as delivered.
 func (f *flowWindow) release(p *windowSlot, answered bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	took := time.Since(p.admittedAt)
-	switch {
-	case !answered:
-	case took < fastAnswer+2*f.idleRTT && p.windowLimited:
-		f.limit = min(f.limit+p.size, windowMax)
-	case took > slowAnswer+3*f.idleRTT && p.admittedAt.After(f.shrunkAt): // shrink only once for messages that were in flight together
-		f.limit, f.shrunkAt = max(f.limit/2, windowMin), time.Now()
+	if answered {
+		now := time.Now()
+		f.answered.Delivered(p.admittedAt, now, p.size)
+		f.idleRTT = min(f.idleRTT, now.Sub(p.admittedAt))
 	}
 	f.free(p)
 }
 
-// setIdleRTT records the round-trip time of the idle link. It is capped, so that a busy core is
-// not mistaken for a slow link.
+// setIdleRTT records the round-trip time of the idle link. Any faster answer lowers it, so that
+// a core that was busy is not mistaken for a long link.
 func (f *flowWindow) setIdleRTT(took time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.idleRTT = min(took, fastAnswer)
+	f.idleRTT = took
 }
 
 // busy reports whether the window is over half full, so that a request would queue behind other data.
 func (f *flowWindow) busy() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.bytesInFlight > f.limit/2
+	return f.bytesInFlight > f.limit()/2
 }
 
 func (f *flowWindow) roundTrip() time.Duration {
@@ -157,5 +168,34 @@ func (f *flowWindow) roundTrip() time.Duration {
 func (f *flowWindow) size() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.fit(f.limit)
+	return f.limit()
+}
+
+// followRoundTrip measures the idle round trip again from time to time, while the link is in use.
+// Otherwise a path that has become longer would look like a queue, and starve both windows.
+func (e *Edge) followRoundTrip(s *session) {
+	for pause(s.ctx, s.ctx, e.cfg.aligned(inflight.DrainEvery)) {
+		if e.uploads.busy() || e.downloads.busy() {
+			measureIdle(s.ctx, s.nc.RTT, e.downloads, e.uploads)
+		}
+	}
+}
+
+// measureIdle lets the windows run empty, and gives them the round trip that ping then measures.
+// Only FLASH passes meanwhile.
+func measureIdle(ctx context.Context, ping func() (time.Duration, error), windows ...*flowWindow) {
+	for _, f := range windows {
+		all := &windowSlot{size: 2 * windowMax}
+		if f.acquire(ctx, all) != nil {
+			return
+		}
+		defer f.release(all, false)
+	}
+	took, err := ping()
+	if err != nil {
+		return
+	}
+	for _, f := range windows {
+		f.setIdleRTT(took)
+	}
 }

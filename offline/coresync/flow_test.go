@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/offline/inflight"
 )
 
 // On any line a file takes little longer than its bytes need, and FLASH, sent in
@@ -17,10 +18,10 @@ func TestFlowFollowsTheLine(t *testing.T) {
 		rate, pieces int
 		flash        time.Duration
 	}{
-		{1_200, 20, 21 * time.Second}, // 9.6 kbit/s: two pieces are 14 s
-		{8_000, 100, 3500 * time.Millisecond},
-		{32_000, 400, 2500 * time.Millisecond},
-		{1_250_000, 5000, 2500 * time.Millisecond},
+		{1_200, 20, 8 * time.Second}, // 9.6 kbit/s: a piece is 7 s
+		{8_000, 100, 1200 * time.Millisecond},
+		{32_000, 400, time.Second},
+		{1_250_000, 5000, time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFlowWindow()
@@ -113,13 +114,47 @@ func TestFlashPassesStartsOfEpochs(t *testing.T) {
 			all.Go(func() { _ = f.acquire(ctx, &windowSlot{precedence: bundle.Flash, mustWait: true, size: 2000}) })
 		}
 		synctest.Wait()
-		if f.bytesInFlight == 0 || f.bytesInFlight > windowInitial {
+		if f.bytesInFlight == 0 || f.bytesInFlight > inflight.Step {
 			t.Errorf("%d bytes are under way", f.bytesInFlight)
 		}
 		cancelled, end := context.WithCancel(ctx)
 		end()
 		if err := f.acquire(cancelled, &windowSlot{precedence: bundle.Flash, size: 500}); err != nil {
 			t.Error("FLASH waits")
+		}
+		cancel()
+		all.Wait()
+	})
+}
+
+// A backhaul fails over to a satellite, and the connection survives.
+func TestFlowFollowsALongerPath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 700 * time.Millisecond
+		f := newFlowWindow()
+		f.setIdleRTT(10 * time.Millisecond)
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					if p := (&windowSlot{bulk: true, size: pieceSize}); f.acquire(ctx, p) == nil {
+						time.Sleep(roundTrip)
+						f.release(p, true)
+					}
+				}
+			})
+		}
+		time.Sleep(inflight.DrainEvery)
+		measureIdle(ctx, func() (time.Duration, error) {
+			if f.itemsInFlight != 1 {
+				t.Errorf("%d messages are in flight with the ping, want none", f.itemsInFlight-1)
+			}
+			return roundTrip, nil
+		}, f)
+		time.Sleep(20 * roundTrip)
+		if got, want := f.size(), 100*pieceSize; got < want {
+			t.Errorf("window = %d, want at least %d", got, want)
 		}
 		cancel()
 		all.Wait()

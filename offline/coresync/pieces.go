@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"outrider/mesh/blob"
 )
@@ -17,7 +18,10 @@ import (
 
 const (
 	pieceSize   = 8 << 10 // bytes of each piece of a chunk but the last
-	partsAtOnce = 3       // concurrent requests for parts of one chunk
+	partsAtOnce = 8       // concurrent requests for parts of one chunk; together they fill the window
+	// The next chunk begins when so many windows of pieces are left. They keep the link busy while
+	// it asks which of its pieces the core has.
+	windowsAhead = 3
 )
 
 // tableMark distinguishes a table from a chunk. A chunk starts with the length of its Merkle
@@ -43,14 +47,17 @@ func pieceCount(length int) int { return (length + pieceSize - 1) / pieceSize }
 // stored. A table without its pieces would block the chunk's subject permanently. Pieces can
 // vanish during any disconnect, because the core may be restored from a backup. So the table is
 // sent only over the connection on which the core listed its pieces.
-func (e *Edge) putPieces(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
+//
+// It calls nearEnd, perhaps several times, when the next chunk should begin.
+func (e *Edge) putPieces(ctx context.Context, c storedChunk, data []byte, nearEnd func()) (Fate, error) {
 	for {
-		counted, err := e.putMissingPieces(ctx, c, data)
+		counted, err := e.putMissingPieces(ctx, c, data, nearEnd)
 		if err != nil {
 			return 0, err
 		}
 		table := chunkMessage(ctx, c, appendTable(nil, len(data)))
 		table.onlySession = counted
+		table.bulk = false // it must not wait behind the pieces of the next chunk
 		fate, err := e.putConfirmed(ctx, table)
 		if !errors.Is(err, errReconnected) {
 			return fate, err
@@ -60,7 +67,7 @@ func (e *Edge) putPieces(ctx context.Context, c storedChunk, data []byte) (Fate,
 
 // putMissingPieces asks the core which pieces it has, and uploads the others. It returns the
 // connection on which it asked.
-func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte) (counted *session, err error) {
+func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte, nearEnd func()) (counted *session, err error) {
 	var storedBits []byte
 	listPieces := func(s *session) error {
 		counted = s
@@ -74,9 +81,17 @@ func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var all sync.WaitGroup
+	var left atomic.Int64 // bytes
+	left.Store(int64(len(data)))
+	stored := func(piece []byte) {
+		if left.Add(-int64(len(piece))) <= windowsAhead*int64(e.uploads.size()) {
+			nearEnd()
+		}
+	}
 	errs := make([]error, pieceCount(len(data)))
 	for i, piece := range slices.Collect(slices.Chunk(data, pieceSize)) {
 		if hasChunk(storedBits, i) {
+			stored(piece)
 			continue
 		}
 		all.Go(func() {
@@ -89,7 +104,9 @@ func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte)
 			})
 			if errs[i] != nil {
 				cancel()
+				return
 			}
+			stored(piece)
 		})
 	}
 	all.Wait()
@@ -102,7 +119,8 @@ func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte)
 func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, index int) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	first, err := e.getPart(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(index), Size: uint32(e.partSize())})
+	place := e.downloads.nextPlace() // chunks that took turns would all end at once, and leave the link idle
+	first, err := e.getPart(ctx, place, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(index), Size: uint32(e.partSize())})
 	length := int(first.Size)
 	if err != nil || first.Verdict == verdictAbsent || length > maxChunk || len(first.Data) > length || len(first.Data) == 0 {
 		return nil, err
@@ -121,7 +139,7 @@ func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, in
 				if from == end {
 					return
 				}
-				a, err := e.getPart(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(index), From: uint32(from), Size: uint32(end - from)})
+				a, err := e.getPart(ctx, place, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(index), From: uint32(from), Size: uint32(end - from)})
 				if err != nil {
 					cancel(err)
 					return
@@ -135,9 +153,9 @@ func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, in
 }
 
 // getPart requests a part of a chunk once the download window has space for it.
-func (e *Edge) getPart(ctx context.Context, q question) (a answer, err error) {
+func (e *Edge) getPart(ctx context.Context, place uint64, q question) (a answer, err error) {
 	err = e.retry(ctx, func(s *session) error {
-		p := &windowSlot{bulk: true, size: int(q.Size)}
+		p := &windowSlot{bulk: true, size: int(q.Size), seq: place}
 		if err := e.acquireBulk(ctx, e.downloads, p); err != nil {
 			return err
 		}
@@ -156,13 +174,13 @@ func (e *Edge) acquireBulk(ctx context.Context, f *flowWindow, p *windowSlot) er
 			return err
 		}
 		f.release(p, false)
-		*p = windowSlot{bulk: true, size: p.size}
+		*p = windowSlot{bulk: true, size: p.size, seq: p.seq}
 		if err := e.meter.await(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// partSize returns the bytes to request at once: a third of the download window. Parts are
-// small because a disconnect wastes the one in transit.
+// partSize returns the bytes to request at once. Parts are small because FLASH waits behind
+// the one in transit, and a disconnect wastes it.
 func (e *Edge) partSize() int { return min(max(e.downloads.size()/partsAtOnce, pieceSize), maxChunk) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -111,7 +112,7 @@ func (e *Edge) putChunk(ctx context.Context, c Chunk) (Fate, error) {
 }
 
 // putStoredChunk uploads one copy of a chunk: whole if it fits the upload window, and otherwise
-// in pieces. Only one chunk at a time is uploaded in pieces. A mailbox service that is too old
+// in pieces. Chunks take turns at that, so that the first is complete early. A mailbox service that is too old
 // for pieces gets the chunk whole.
 func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
 	whole := func() (Fate, error) { return e.putConfirmed(ctx, chunkMessage(ctx, c, data)) }
@@ -121,12 +122,13 @@ func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (
 	if err := acquireToken(ctx, e.inPieces); err != nil {
 		return 0, err
 	}
+	endTurn := sync.OnceFunc(func() { releaseToken(e.inPieces) })
+	defer endTurn()
 	if e.uploads.size() >= len(data) {
-		releaseToken(e.inPieces)
+		endTurn()
 		return whole()
 	}
-	defer releaseToken(e.inPieces)
-	fate, err := e.putPieces(ctx, c, data)
+	fate, err := e.putPieces(ctx, c, data, endTurn)
 	if errors.Is(err, errOldService) {
 		return whole()
 	}
