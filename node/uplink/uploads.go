@@ -187,6 +187,11 @@ func (f *coreFiles) writeLeaf(root blob.Root, leaf int, data []byte) error {
 	}
 	g.uploading = true
 	f.mu.Unlock()
+	return f.startUpload(file, group, g)
+}
+
+// startUpload waits for a free slot, and uploads a chunk in the background.
+func (f *coreFiles) startUpload(file *coreFile, group int, g *coreGroup) error {
 	select {
 	case f.uploadSlots <- struct{}{}:
 	case <-f.ctx.Done():
@@ -200,8 +205,8 @@ func (f *coreFiles) writeLeaf(root blob.Root, leaf int, data []byte) error {
 }
 
 // upload uploads a chunk. After a failure the chunk stays buffered and sync returns the error.
-// Its last leaf then counts as not written, so the agent writes it again later, which retries
-// the upload.
+// The leaves of that call then count as not written, so the agent writes them again later, and the
+// next sync retries the upload.
 func (f *coreFiles) upload(file *coreFile, group int, g *coreGroup) {
 	_, err := f.edge.Put(f.ctx, coresync.Item{Chunk: &coresync.Chunk{Blob: file.desc, Index: group, Proof: g.raw, Leaves: g.leaves}})
 	f.mu.Lock()
@@ -215,13 +220,66 @@ func (f *coreFiles) upload(file *coreFile, group int, g *coreGroup) {
 	delete(file.groups, group)
 }
 
+// awaitsLeaves reports whether the node has yet to write leaves of the file. The caller holds coreFiles.mu.
+func (file *coreFile) awaitsLeaves() bool {
+	complete := len(file.own)
+	for group, g := range file.groups {
+		if g.have == len(g.leaves) && !file.own[group] {
+			complete++
+		}
+	}
+	return !file.wanted && complete < file.desc.Geometry().Groups()
+}
+
+// retryFailed starts the failed uploads of a file again.
+func (f *coreFiles) retryFailed(root blob.Root) (err error) {
+	failed := map[int]*coreGroup{}
+	f.mu.Lock()
+	file := f.byRoot[root]
+	if file != nil {
+		for group, g := range file.groups {
+			if g.have == len(g.leaves) && !g.uploading {
+				g.uploading = true
+				failed[group] = g
+			}
+		}
+	}
+	f.mu.Unlock()
+	for group, g := range failed {
+		err = errors.Join(err, f.startUpload(file, group, g))
+	}
+	return err
+}
+
+// awaitUploads waits for the uploads in progress. If more of every file in roots is to come, it
+// leaves one running: the agent writes nothing during a sync, and the link would run empty.
+func (f *coreFiles) awaitUploads(roots []blob.Root) {
+	f.mu.Lock()
+	ends := slices.ContainsFunc(roots, func(root blob.Root) bool { return f.byRoot[root] == nil || !f.byRoot[root].awaitsLeaves() })
+	f.mu.Unlock()
+	if ends {
+		f.uploads.Wait()
+		return
+	}
+	for range maxChunkUploads - 1 {
+		f.uploadSlots <- struct{}{}
+	}
+	for range maxChunkUploads - 1 {
+		<-f.uploadSlots
+	}
+}
+
 // sync waits for the uploads in progress, uploads the manifests of the files in roots that are
 // now complete, and returns all errors since the last call. The buffered leaves of an
-// incomplete chunk count as written too: they are requested again if this process ends.
-func (f *coreFiles) sync(roots []blob.Root) error {
-	f.uploads.Wait()
+// incomplete chunk count as written too, as do those of an upload that is left running: they are
+// requested again if this process ends. A file's last leaves count only once the core has all of it.
+func (f *coreFiles) sync(roots []blob.Root) (err error) {
+	for _, root := range roots {
+		err = errors.Join(err, f.retryFailed(root))
+	}
+	f.awaitUploads(roots)
 	f.mu.Lock()
-	err := *f.failed
+	err = errors.Join(err, *f.failed)
 	*f.failed = nil
 	var whole []*coreFile
 	for _, root := range roots {

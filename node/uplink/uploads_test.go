@@ -27,6 +27,7 @@ type deafEdge struct {
 func (*deafEdge) PutManifest(context.Context, blob.Descriptor) error { return nil }
 
 func (e *deafEdge) Put(_ context.Context, it coresync.Item) (coresync.Fate, error) {
+	time.Sleep(time.Duration(1+it.Chunk.Index) * time.Second)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.tried++; e.tried == 1 {
@@ -48,8 +49,8 @@ func (e *deafEdge) Have(context.Context, blob.Descriptor) ([]coresync.Holding, e
 	return nil, nil
 }
 
-// A chunk that could not be put goes when its last leaf is given again, as an agent
-// does, though those before count as written.
+// A chunk that could not be put goes again with the next leaves, though its own count as written.
+// The file's last leaves do not count while a failure is unreported.
 func TestCoreChunkGoesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaves = blob.GroupLeaves + 3
@@ -86,12 +87,16 @@ func TestCoreChunkGoesAgain(t *testing.T) {
 		if err := write(0, 20); err != nil {
 			t.Fatal(err)
 		}
-		if write(20, blob.GroupLeaves) == nil {
-			t.Fatal("a chunk counts as written that is not there")
+		if err := write(20, blob.GroupLeaves); err != nil {
+			t.Fatalf("the sync waited for the only upload of an unfinished file: %v", err)
 		}
-		if err := errors.Join(write(20, blob.GroupLeaves), write(20, leaves)); err != nil {
+		if write(blob.GroupLeaves, leaves) == nil {
+			t.Fatal("a file counts as written that is not there")
+		}
+		if err := write(blob.GroupLeaves, leaves); err != nil {
 			t.Errorf("given again: %v", err)
 		}
+		slices.Sort(edge.there)
 		if !slices.Equal(edge.there, []int{0, 1}) || !files.idle() {
 			t.Errorf("there are the chunks %v", edge.there)
 		}
