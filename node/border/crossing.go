@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/internal/base/sleep"
 	"outrider/offline/federation"
+	"outrider/offline/inflight"
 	"outrider/store"
 )
 
@@ -30,13 +30,22 @@ const (
 	maxReplies = 32768
 )
 
+// Items are offered and sent in the order of their lanes: statements, then bundles from FLASH down.
+const (
+	laneStatements = iota
+	laneFlash
+	laneRoutine = laneFlash + int(bundle.Flash-bundle.Routine)
+	lanes       = laneRoutine + 1
+)
+
 // A connection is one session between the federation gateways of two networks. They exchange
 // bundles (encrypted messages) and statements (signed records about users and the agreement, of
 // type federation.Word). A connection keeps no state that the next one needs: each side offers
 // what its store holds, and the other asks for what it lacks.
 type connection struct {
 	*gate
-	conn      io.ReadWriteCloser
+	conn      peerConn
+	socket    *inflight.Socket // says when the link has room for what is not urgent
 	agreement federation.Sum
 	wake      chan struct{} // capacity 1; signals that there is something to write
 	files     *files
@@ -44,8 +53,8 @@ type connection struct {
 
 	mu        sync.Mutex
 	items     map[bundle.ID]*item
-	unoffered []bundle.ID    // items that have yet to be offered
-	wanted    [5][]bundle.ID // items that the other side asked for, by priority: statements, then bundles from FLASH down
+	unoffered [lanes][]bundle.ID // items that have yet to be offered
+	wanted    [lanes][]bundle.ID // items to be sent
 	replies   []frame
 }
 
@@ -53,14 +62,15 @@ type connection struct {
 type item struct {
 	offer   uint8           // the kind of frame that offers it
 	word    federation.Word // the statement; nil for a bundle
-	lane    int             // index into connection.wanted
-	file    blob.Root       // the file that the bundle refers to, if any
-	settled bool            // the other side no longer needs it
-	queued  bool            // the item is in connection.wanted
+	lane    int
+	unasked bool      // it is sent at once, without an offer
+	file    blob.Root // the file that the bundle refers to, if any
+	settled bool      // the other side no longer needs it
+	queued  bool      // the item is in connection.wanted
 }
 
-func newConnection(g *gate, conn io.ReadWriteCloser, agreement federation.Sum) *connection {
-	c := &connection{gate: g, conn: conn, agreement: agreement, wake: make(chan struct{}, 1), items: map[bundle.ID]*item{}}
+func newConnection(g *gate, conn peerConn, agreement federation.Sum) *connection {
+	c := &connection{gate: g, conn: conn, socket: inflight.SocketOf(conn.Conn), agreement: agreement, wake: make(chan struct{}, 1), items: map[bundle.ID]*item{}}
 	c.files = newFiles(c)
 	return c
 }
@@ -133,7 +143,7 @@ func (c *connection) offerWords(l *link) error {
 	for _, w := range statements {
 		id := bundle.ID(w.ID())
 		current[id] = true
-		c.add(id, &item{offer: frameWords, word: w})
+		c.add(id, &item{offer: frameWords, word: w, lane: laneStatements})
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,7 +158,7 @@ func (c *connection) offerHeld(ctx context.Context) error {
 		return err
 	}
 	for id, v := range c.imports.list() {
-		c.add(id, &item{offer: frameHolds})
+		c.add(id, &item{offer: frameHolds, lane: laneRoutine})
 		c.files.fetch(v.file)
 	}
 	for _, tag := range c.gateway.served.of(c.network) {
@@ -164,7 +174,7 @@ func (c *connection) offerTag(tag identity.Tag) error {
 		if err != nil {
 			return err
 		}
-		c.offerRecord(r)
+		c.offerRecord(r, false)
 	}
 	return nil
 }
@@ -174,12 +184,15 @@ func crosses(k bundle.Kind) bool {
 	return k == bundle.KindMessage || k == bundle.KindEpoch || k == bundle.KindBlob
 }
 
-func (c *connection) offerRecord(r store.Record) {
+// offerRecord offers a stored bundle. A FLASH that has just arrived is sent instead: the other
+// side is unlikely to have it, and an offer would cost a round trip and a second wait in the queue.
+func (c *connection) offerRecord(r store.Record, justArrived bool) {
 	h, err := bundle.ParseHeader(r.Header)
 	if err != nil || !crosses(h.Kind) {
 		return
 	}
-	it := &item{offer: frameMail, lane: 1 + int(bundle.Flash-min(h.Precedence, bundle.Flash))}
+	it := &item{offer: frameMail, lane: laneFlash + int(bundle.Flash-min(h.Precedence, bundle.Flash))}
+	it.unasked = justArrived && it.lane == laneFlash
 	if h.Kind == bundle.KindBlob {
 		payload, _ := c.b.Store.Payload(r.ID)
 		d, _ := blob.ParseDescriptor(payload) // without a descriptor, no leaf is served
@@ -191,13 +204,20 @@ func (c *connection) offerRecord(r store.Record) {
 func (c *connection) add(id bundle.ID, it *item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.items[id] == nil {
-		c.items[id] = it
-		if !it.settled {
-			c.unoffered = append(c.unoffered, id)
-			c.wakeWriter()
-		}
+	if c.items[id] != nil {
+		return
 	}
+	c.items[id] = it
+	switch {
+	case it.settled:
+		return
+	case it.unasked:
+		it.queued = true
+		c.wanted[it.lane] = append(c.wanted[it.lane], id)
+	default:
+		c.unoffered[it.lane] = append(c.unoffered[it.lane], id)
+	}
+	c.wakeWriter()
 }
 
 // reoffer offers the items that the other side has deferred, and forgets bundles that are gone
@@ -205,10 +225,10 @@ func (c *connection) add(id bundle.ID, it *item) {
 func (c *connection) reoffer(ctx context.Context) error {
 	var held []bundle.ID
 	c.mu.Lock()
-	idle := len(c.unoffered) == 0
+	waiting := c.unoffered
 	for id, it := range c.items {
-		if idle && !it.settled && !it.queued {
-			c.unoffered = append(c.unoffered, id)
+		if len(waiting[it.lane]) == 0 && !it.settled && !it.queued {
+			c.unoffered[it.lane] = append(c.unoffered[it.lane], id)
 		}
 		if it.word == nil {
 			held = append(held, id)
@@ -265,7 +285,8 @@ var errOver = errors.New("the agreement is over")
 // did, the two gateways would deadlock when both directions are full.
 func (c *connection) write(ctx context.Context) error {
 	for {
-		f, ok := c.next(ctx)
+		pause := c.socket.Pause(blob.LeafSize)
+		f, ok := c.next(ctx, pause == 0)
 		if ok {
 			n, err := f.writeTo(c.conn)
 			c.sent.Add(uint64(n))
@@ -277,21 +298,26 @@ func (c *connection) write(ctx context.Context) error {
 		if c.link() == nil && !c.handling.Load() {
 			return errOver
 		}
+		var retry <-chan time.Time
+		if pause > 0 {
+			retry = time.After(pause)
+		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-c.wake:
+		case <-retry:
 		}
 	}
 }
 
-// next returns the most urgent frame.
-func (c *connection) next(ctx context.Context) (frame, bool) {
+// next returns the most urgent frame. Without room on the link, only replies, requests and FLASH go.
+func (c *connection) next(ctx context.Context, room bool) (frame, bool) {
 	l := c.link()
 	for {
-		f, id, ok := c.pick(l)
+		f, id, ok := c.pick(l, room)
 		if !ok && l != nil && !l.over() {
-			return c.files.next()
+			return c.files.next(room)
 		}
 		if f.Kind != frameBundle {
 			return f, ok
@@ -304,40 +330,61 @@ func (c *connection) next(ctx context.Context) (frame, bool) {
 
 // pick returns the next reply, offer or wanted item. For a bundle it returns only the ID, so
 // that the caller can load the bundle without holding the lock.
-func (c *connection) pick(l *link) (f frame, id bundle.ID, ok bool) {
+func (c *connection) pick(l *link, room bool) (f frame, id bundle.ID, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.replies) > 0 {
 		f, c.replies = c.replies[0], c.replies[1:]
 		return f, id, true
 	}
-	maySend := func(it *item) bool {
-		return it != nil && l != nil && (!l.over() || slices.Equal(it.word, l.Parting) && it.word != nil)
+	for lane := range lanes {
+		// FLASH may need the statements, so it waits with them.
+		if !room && (lane > laneFlash || len(c.unoffered[laneStatements])+len(c.wanted[laneStatements]) > 0) {
+			break
+		}
+		if f = c.nextOffer(l, lane); f.Kind != 0 {
+			return f, id, true
+		}
+		if f, id = c.nextWanted(l, lane); f.Kind != 0 {
+			return f, id, true
+		}
 	}
-	for len(c.unoffered) > 0 && len(f.IDs) < maxIDs*len(id) {
-		if it := c.items[c.unoffered[0]]; maySend(it) {
+	return f, id, false
+}
+
+// maySend reports whether an item still crosses under agreement l. Either may be nil.
+func maySend(l *link, it *item) bool {
+	return it != nil && l != nil && (!l.over() || slices.Equal(it.word, l.Parting) && it.word != nil)
+}
+
+// nextOffer returns an offer of a lane's next items, or a frame without a kind. The caller holds c.mu.
+func (c *connection) nextOffer(l *link, lane int) (f frame) {
+	for len(c.unoffered[lane]) > 0 && len(f.IDs) < maxIDs*len(bundle.ID{}) {
+		id := c.unoffered[lane][0]
+		if it := c.items[id]; maySend(l, it) {
 			if f.Kind != 0 && f.Kind != it.offer {
 				break
 			}
 			f.Kind = it.offer
-			f.IDs = append(f.IDs, c.unoffered[0][:]...)
+			f.IDs = append(f.IDs, id[:]...)
 		}
-		c.unoffered = c.unoffered[1:]
+		c.unoffered[lane] = c.unoffered[lane][1:]
 	}
-	for lane := 0; f.Kind == 0 && lane < len(c.wanted); {
-		if len(c.wanted[lane]) == 0 {
-			lane++
-			continue
-		}
+	return f
+}
+
+// nextWanted returns a lane's next item to be sent, or a frame without a kind. The caller holds c.mu.
+func (c *connection) nextWanted(l *link, lane int) (f frame, id bundle.ID) {
+	for f.Kind == 0 && len(c.wanted[lane]) > 0 {
 		id, c.wanted[lane] = c.wanted[lane][0], c.wanted[lane][1:]
-		if it := c.items[id]; maySend(it) {
+		if it := c.items[id]; maySend(l, it) {
 			it.queued, f.Kind = false, frameBundle
 			if it.word != nil {
 				f = frame{Kind: frameWord, Data: it.word}
 			}
 		}
 	}
-	return f, id, f.Kind != 0
+	return f, id
 }
 
 func (c *connection) read(ctx context.Context) error {
@@ -459,7 +506,7 @@ func (c *connection) takeBundle(ctx context.Context, raw []byte) error {
 		return errFrame
 	}
 	id := unit.ID()
-	c.add(id, &item{offer: frameHolds, settled: true}) // track the bundle before its recipient can purge it, so that the purge is forwarded
+	c.add(id, &item{offer: frameHolds, lane: laneRoutine, settled: true}) // track the bundle before its recipient can purge it, so that the purge is forwarded
 	if err := c.imports.take(ctx, unit); err != nil {
 		c.forget(id)
 		return err

@@ -16,7 +16,7 @@ import (
 // is an encrypted file; it is identified by its Root hash and transferred in groups of chunks,
 // called leaves.
 const (
-	frameHello  = iota + 1 // Data: the agreement's hash
+	frameHello  = iota + 1 // Data: the agreement's hash; Place: how many frameAsk the sender accepts at once, where 0 means one
 	framePing              // no fields
 	frameWords             // IDs: statements that the sender offers
 	frameMail              // IDs: bundles that the sender offers

@@ -30,9 +30,6 @@ const (
 	// maxUnauthenticated is how many incoming connections may be in their handshake, at most
 	// one from each address.
 	maxUnauthenticated = 8
-	// sendBuffer is the size of the socket's send buffer. It is small, so that little file data
-	// is queued ahead of an urgent message.
-	sendBuffer = 64 << 10
 )
 
 // tlsConfig returns a configuration that proves this node's key, and accepts the peer keys that
@@ -67,6 +64,9 @@ func peerOf(s tls.ConnectionState) (id identity.NodeID) {
 // A deadlineConn fails a read or write that makes no progress for idleTimeout.
 type deadlineConn struct{ net.Conn }
 
+// NetConn lets inflight.SocketOf find the socket.
+func (c deadlineConn) NetConn() net.Conn { return c.Conn }
+
 func (c deadlineConn) Read(b []byte) (int, error) {
 	_ = c.SetReadDeadline(time.Now().Add(idleTimeout))
 	return c.Conn.Read(b)
@@ -77,15 +77,18 @@ func (c deadlineConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// A peerConn is an authenticated connection to the other gateway.
+type peerConn struct {
+	net.Conn
+	queuesAsks bool // its hello says that it takes a second frameAsk before it has answered the first
+}
+
 // handshake authenticates the other gateway, checks that both ends use the same agreement, and
 // returns that agreement.
-func (p *gateway) handshake(ctx context.Context, raw net.Conn, dialled bool) (*tls.Conn, *link, error) {
+func (p *gateway) handshake(ctx context.Context, raw net.Conn, dialled bool) (peerConn, *link, error) {
 	ctx, done := context.WithTimeout(ctx, idleTimeout)
 	defer done()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	if tcp, ok := raw.(*net.TCPConn); ok {
-		_ = tcp.SetWriteBuffer(sendBuffer)
-	}
 	var l *link
 	cfg, err := tlsConfig(p.b.Key, func(peer identity.NodeID) bool {
 		links := p.b.currentView().links
@@ -98,24 +101,24 @@ func (p *gateway) handshake(ctx context.Context, raw net.Conn, dialled bool) (*t
 		return l != nil
 	})
 	if err != nil {
-		return nil, nil, err
+		return peerConn{}, nil, err
 	}
 	conn := tls.Server(deadlineConn{raw}, cfg)
 	if dialled {
 		conn = tls.Client(deadlineConn{raw}, cfg)
 	}
 	if err := conn.Handshake(); err != nil {
-		return nil, nil, err
+		return peerConn{}, nil, err
 	}
 	sum := l.Sum()
-	if _, err := (frame{Kind: frameHello, Data: sum[:]}).writeTo(conn); err != nil {
-		return nil, nil, err
+	if _, err := (frame{Kind: frameHello, Data: sum[:], Place: maxAsks}).writeTo(conn); err != nil {
+		return peerConn{}, nil, err
 	}
 	hello, _, err := readFrame(conn)
 	if err == nil && (hello.Kind != frameHello || !bytes.Equal(hello.Data, sum[:])) {
 		err = errors.New("the other federation gateway uses a different agreement")
 	}
-	return conn, l, err
+	return peerConn{conn, hello.Place >= maxAsks}, l, err
 }
 
 // dial connects to the other gateway whenever a connection is needed and there is none.

@@ -156,7 +156,7 @@ func (p *gateway) arrived(ctx context.Context, e mesh.Arrived) error {
 	}
 	if c := p.gate(servedNetwork).activeConnection(); c != nil {
 		if r, err := p.b.Store.Bundle(e.ID); err == nil {
-			c.offerRecord(r)
+			c.offerRecord(r, true)
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ const simultaneousDialWindow = 5 * time.Second
 
 // runConnection runs a new connection in place of the previous one, which may be dead without
 // either side knowing.
-func (g *gate) runConnection(ctx context.Context, conn net.Conn, l *link, dialled bool) {
+func (g *gate) runConnection(ctx context.Context, conn peerConn, l *link, dialled bool) {
 	defer conn.Close()
 	byLower := dialled == (g.b.self().Compare(l.Pact.Theirs.Border) < 0)
 	run, end := context.WithCancel(ctx)
