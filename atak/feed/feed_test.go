@@ -112,6 +112,15 @@ func TestAFullLaneKeepsWhatIsSaidOnce(t *testing.T) {
 	want(t, "too large", out[0].UID, "large")
 }
 
+func TestAlertsLeaveALaneFirst(t *testing.T) {
+	l := newLane(time.Second, 1)
+	alert := func(uid string) cot.Event { return stream.Now(uid, "b-a-o-tbl", time.Minute) }
+	for _, e := range []cot.Event{track("t"), marker("m1"), alert("a1"), marker("m2"), alert("a2")} {
+		l.put(job{Event: e}, !stream.IsPosition(&e))
+	}
+	want(t, "order", fmt.Sprint(l.order), "[a1 a2 m1 m2 t]")
+}
+
 // said reads up to a text of the node.
 func said(t *testing.T, r *tak.Reader, part string) {
 	t.Helper()

@@ -49,7 +49,8 @@ func newLane(every time.Duration, burst int) *lane {
 	return &lane{period: every, burst: burst, wake: make(chan struct{}, 1), by: make(map[string]job)}
 }
 
-// put adds a job. A job with isOneOff set goes ahead of all jobs without it. put returns the
+// put adds a job. A job with isOneOff set goes ahead of all jobs without it, and an
+// alert among those ahead of all but earlier alerts. put returns the
 // jobs that the new one displaces: an older event of the same uid and, if the lane is full, the
 // jobs at the end of the queue.
 func (l *lane) put(j job, isOneOff bool) (out []job, full bool) {
@@ -61,7 +62,7 @@ func (l *lane) put(j job, isOneOff bool) (out []job, full bool) {
 		out = append(out, old)
 		l.bytes = l.bytes - old.size
 	} else if isOneOff {
-		l.order = slices.Insert(l.order, l.oneOffs, key)
+		l.order = slices.Insert(l.order, l.placeOfOneOff(j), key)
 		l.oneOffs++
 	} else {
 		l.order = append(l.order, key)
@@ -78,6 +79,16 @@ func (l *lane) put(j job, isOneOff bool) (out []job, full bool) {
 	default:
 	}
 	return out, full
+}
+
+func (l *lane) placeOfOneOff(j job) (place int) {
+	if !isAlert(&j.Event) {
+		return l.oneOffs
+	}
+	for place < l.oneOffs && isAlert(new(l.by[l.order[place]].Event)) {
+		place++
+	}
+	return place
 }
 
 func (l *lane) remove(key string) job {

@@ -11,6 +11,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/internal/hq"
 	"outrider/atak/stream"
+	"outrider/offline/inflight"
 )
 
 // A gatewayGroup is a Group whose user can run an hq.Gateway.
@@ -48,7 +49,9 @@ func (o *outlet) newGateway() *hq.Gateway {
 	files := o.atPort(o.Connection.FilesPort)
 	g := hq.New(hq.Config{
 		Open: user.Host, Dial: o.dial, FilesAddress: files, Tag: withFlowTag, IsTagged: fromANode, Losses: o.Losses,
-		DialFiles: func(ctx context.Context) (net.Conn, error) { return o.dialAt(ctx, files) },
+		DialFiles: func(ctx context.Context) (net.Conn, error) {
+			return o.dialAt(ctx, net.Dialer{Control: inflight.StartSmall}, files)
+		},
 		Room: func(ctx context.Context) string {
 			id, _, _ := o.group.Look(ctx) // the feed reports the error
 			return id

@@ -21,6 +21,7 @@ import (
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 	"outrider/mesh/egress"
+	"outrider/offline/inflight"
 )
 
 const (
@@ -102,10 +103,12 @@ func (o *outlet) connect(ctx context.Context) error {
 			})
 		})
 		workers.Go(func() {
+			socket := inflight.SocketOf(conn)
 			o.out.run(ctx, func(j job) {
 				if ctx.Err() != nil || o.mayExport(context.WithoutCancel(ctx), j) && !write(j.Shifted(clock.Lead(o.now()))) {
 					o.queue(j) // for the next connection
 				}
+				_ = socket.Wait(ctx, j.size) // the next events wait in the lane, where an alert can overtake them
 			})
 		})
 	})
@@ -117,11 +120,14 @@ func (o *outlet) connect(ctx context.Context) error {
 	return fmt.Errorf("the connection to the server has ended: %w", err)
 }
 
-func (f *Feed) dial(ctx context.Context) (net.Conn, error) { return f.dialAt(ctx, f.Remote) }
+func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
+	return f.dialAt(ctx, net.Dialer{}, f.Remote)
+}
 
 // dialAt connects to one of the server's ports.
-func (f *Feed) dialAt(ctx context.Context, address string) (net.Conn, error) {
-	plain := egress.Dialer(net.Dialer{Timeout: dialTime})
+func (f *Feed) dialAt(ctx context.Context, dialer net.Dialer, address string) (net.Conn, error) {
+	dialer.Timeout = dialTime
+	plain := egress.Dialer(dialer)
 	if f.Way == PlainServer {
 		return plain.DialContext(ctx, "tcp", address)
 	}

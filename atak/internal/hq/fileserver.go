@@ -14,10 +14,12 @@ import (
 	"net/http"
 	"net/textproto"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"outrider/atak/depot"
+	"outrider/offline/inflight"
 )
 
 const (
@@ -40,21 +42,43 @@ func newFileServer(c Config, s Store) *fileServer {
 		if err != nil {
 			return nil, err
 		}
-		return stallConn{conn}, nil
+		socket := inflight.SocketOf(conn)
+		go socket.LimitPeer()
+		return fileConn{conn, socket}, nil
 	}
 	return &fileServer{c.FilesAddress, &http.Transport{DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}, table[bool]{s, "hq/uploading"}}
 }
 
-// A stallConn fails when neither direction has progressed for stallTime.
-type stallConn struct{ net.Conn }
+// A fileConn keeps an upload from filling the queue that it shares with alerts and chat. It fails
+// when neither direction has progressed for stallTime.
+type fileConn struct {
+	net.Conn
+	socket *inflight.Socket
+}
 
-func (c stallConn) Read(b []byte) (int, error) {
+func (c fileConn) Read(b []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(stallTime)) // if it fails, so does the read
 	return c.Conn.Read(b)
 }
 
-func (c stallConn) Write(b []byte) (int, error) {
+func (c fileConn) Write(b []byte) (written int, err error) {
+	for part := range slices.Chunk(b, inflight.Step/2) {
+		n, err := c.writePart(part)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+func (c fileConn) writePart(b []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(stallTime))
+	ctx, cancel := context.WithTimeout(context.Background(), stallTime) // closing the connection also ends the wait
+	defer cancel()
+	if err := c.socket.Wait(ctx, len(b)); err != nil {
+		return 0, err
+	}
 	return c.Conn.Write(b)
 }
 
