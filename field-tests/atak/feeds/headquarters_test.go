@@ -16,7 +16,15 @@ import (
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/takclient"
+	"outrider/field-tests/takserver/site"
 )
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
 
 // has matches the events whose XML contains all parts.
 func has(parts ...string) func(takclient.Received) bool {
@@ -45,7 +53,7 @@ func newUnit(t *testing.T) *unit {
 	u := &unit{camp: &camp{T: t, ctx: ctx, wire: netns.NewWire(t, 3)}}
 	r, bin := scenario.NewRig(t), scenario.Binary(t)
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
-	pkg, options := startServer(t, u.wire)
+	pkg, options := site.Start(t, u.wire.Node(2), u.wire.Addr(2).String())
 	u.pkg = pkg
 	u.alpha = r.Alone("alpha", bin, u.wire.Addr(0).String(), u.wire.Node(0).Do)
 	u.bravo = r.Alone("bravo", bin, u.wire.Addr(1).String(), u.wire.Node(1).Do)
@@ -141,7 +149,7 @@ func TestHeadquarters(t *testing.T) {
 	u.gets(u.hq, "b-t-f-d", "order-1")
 	u.must(u.alice.Read(u.ctx, order))
 	u.gets(u.hq, "b-t-f-r", "order-1")
-	route, overlay := zipOf(map[string]string{"route.kml": "route"}), zipOf(map[string]string{"overlay.kml": "overlay"})
+	route, overlay := site.Zip(map[string]string{"route.kml": "route"}), site.Zip(map[string]string{"overlay.kml": "overlay"})
 	must(u.hq.Share(u.ctx, "route.zip", route, "alice"))
 	u.fetches(u.alice, "route.zip", route)
 	u.gets(u.hq, "b-f-t-a", `success="true"`)
@@ -217,7 +225,7 @@ func TestHeadquartersPackageHasOneBodyAndAnOutageLosesNoText(t *testing.T) {
 	}
 	noise := make([]byte, 1<<20)
 	rand.Read(noise)
-	data := zipOf(map[string]string{"map.bin": string(noise)})
+	data := site.Zip(map[string]string{"map.bin": string(noise)})
 	hash := must(u.hq.Share(u.ctx, "map.zip", data, "alice"))
 	u.must(u.hq.Offer(takclient.Upload{Name: "map.zip", Hash: hash, Size: len(data)}, "carol"))
 	u.fetches(u.alice, "map.zip", data)

@@ -1,4 +1,5 @@
-package feeds
+// Package site runs a TAK server with TLS in a network namespace.
+package site
 
 import (
 	"archive/zip"
@@ -49,7 +50,8 @@ func certificatePEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-func zipOf(files map[string]string) []byte {
+// Zip returns an archive of files, given by name and content.
+func Zip(files map[string]string) []byte {
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
 	for name, content := range files {
@@ -59,16 +61,16 @@ func zipOf(files map[string]string) []byte {
 	return b.Bytes()
 }
 
-// startServer runs a TAK server on the wire's third machine: the mock, or the build of goatak's
+// Start runs a TAK server at a node's address: the mock, or the build of goatak's
 // server that GOATAK names. It returns a connection package's path, and a client's options.
-func startServer(t *testing.T, wire *netns.Wire) (string, takclient.Options) {
-	dir, ip, pool := t.TempDir(), wire.Addr(2).String(), x509.NewCertPool()
+func Start(t *testing.T, node *netns.Node, ip string) (string, takclient.Options) {
+	dir, pool := t.TempDir(), x509.NewCertPool()
 	ca, _ := issue("ca", ip, nil)
 	server, serverPEM := issue("server", ip, &ca)
 	client, clientPEM := issue("unit", ip, &ca)
 	pool.AddCert(ca.Leaf)
 	for name, b := range map[string][]byte{
-		"unit.zip": zipOf(map[string]string{
+		"unit.zip": Zip(map[string]string{
 			"ca.pem": string(certificatePEM(ca.Leaf.Raw)), "unit.pem": string(clientPEM),
 			"unit.pref": `<preferences><preference><entry key="connectString0">` + ip + `:8089:ssl</entry></preference></preferences>`,
 		}),
@@ -81,10 +83,10 @@ func startServer(t *testing.T, wire *netns.Wire) (string, takclient.Options) {
 	if program := os.Getenv("GOATAK"); program != "" {
 		cmd := exec.Command(program)
 		cmd.Dir, cmd.Stdout = dir, os.Stdout
-		t.Cleanup(must(wire.Node(2).Start(cmd)).Kill)
+		t.Cleanup(must(node.Start(cmd)).Kill)
 	} else {
 		listen := func(port int) (l net.Listener) {
-			must(0, wire.Node(2).Do(func() (err error) {
+			must(0, node.Do(func() (err error) {
 				l, err = tls.Listen("tcp", fmt.Sprint(ip, ":", port), &tls.Config{Certificates: []tls.Certificate{server}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert})
 				return err
 			}))
@@ -96,6 +98,6 @@ func startServer(t *testing.T, wire *netns.Wire) (string, takclient.Options) {
 		go stream.Serve(t.Context(), listen(8089), func(_ context.Context, conn net.Conn) { mock.Serve(conn) })
 	}
 	return filepath.Join(dir, "unit.zip"), takclient.Options{
-		Identity: takclient.Identity{Cert: client, CA: pool}, Stream: ip + ":8089", HTTPS: ip + ":8443", UID: "ANDROID-hq", Callsign: "COMMAND", Dial: wire.Node(2).Dial,
+		Identity: takclient.Identity{Cert: client, CA: pool}, Stream: ip + ":8089", HTTPS: ip + ":8443", UID: "ANDROID-hq", Callsign: "COMMAND", Dial: node.Dial,
 	}
 }
