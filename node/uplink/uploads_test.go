@@ -65,7 +65,8 @@ func TestCoreChunkGoesAgain(t *testing.T) {
 		root, hashes := bld.Finish()
 		d.Root = root
 		edge := &deafEdge{}
-		files := newCoreFiles(t.Context(), edge, noDownloads())
+		lacksNothing := newDownloads(nil, func(blob.Root) ([]int, bool) { return nil, true }, nil)
+		files := newCoreFiles(t.Context(), edge, lacksNothing)
 		if _, err := files.open(d); err != nil {
 			t.Fatal(err)
 		}
