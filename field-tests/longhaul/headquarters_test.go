@@ -42,6 +42,8 @@ func toHeadquarters(s *stage) []direction {
 			flash: func(text string) {
 				s.Must(from.Send(takclient.Event(text, "b-a-o-tbl", "h-e", time.Minute, cot.Element{Name: "emergency", Text: text})))
 				s.gets(to, "b-a-o-tbl", text)
+				// A gateway repeats all active alerts in one burst, which would delay the next one without any file.
+				s.Must(from.Send(takclient.Event(text, "b-a-o-can", "h-e", time.Minute, cot.E("emergency", "cancel", "true"))))
 			},
 			file: func(data []byte) func() bool {
 				_, err := from.Share(s.Step(), name+".zip", site.Zip(map[string]string{"noise.bin": string(data)}), callsign)
