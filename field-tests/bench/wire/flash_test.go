@@ -18,6 +18,7 @@ import (
 	"outrider/field-tests/linkemu"
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
+	"outrider/node/config"
 )
 
 const (
@@ -42,16 +43,13 @@ const (
 //	                        any FLASH
 //	goodput-%               the same beside FLASH, whose own payload is not in it
 //
-// The nodes meet before the link is made slow, and the emulated radio adds
-// 5 ms of delay and no keying time to a frame.
+// The nodes have default settings, so they measure the radio and choose their
+// link. The emulated radio adds 5 ms of delay and no keying time to a frame.
 func BenchmarkFlashBehindBulk(b *testing.B) {
-	for _, r := range []struct {
-		profile string
-		rate    float64
-	}{{"radio", 9600}, {"radio", 64e3}, {"wifi", 256e3}} {
-		b.Run(fmt.Sprintf("rate=%.0f", r.rate), func(b *testing.B) {
+	for _, rate := range []float64{9600, 64e3, 256e3} {
+		b.Run(fmt.Sprintf("rate=%.0f", rate), func(b *testing.B) {
 			for b.Loop() {
-				flash(b, r.profile, r.rate)
+				flash(b, rate)
 			}
 		})
 	}
@@ -103,7 +101,7 @@ func (a *arrivals) between(from, to time.Time) (n int) {
 	return n
 }
 
-func flash(b *testing.B, profile string, rate float64) {
+func flash(b *testing.B, rate float64) {
 	b.Helper()
 	samples := flashSamples(b)
 	length := time.Duration(samples)*flashEvery + bulkAlone
@@ -111,9 +109,9 @@ func flash(b *testing.B, profile string, rate float64) {
 	defer cancel()
 	world := netns.New(b, linkemu.Scenario{
 		Nodes: []string{"a", "b"},
-		Nets:  []linkemu.Net{{Name: "air", Subnet: "10.79.0.0/24", Duplex: "half", DelayMS: 5, Rate: 10e6}},
+		Nets:  []linkemu.Net{{Name: "air", Subnet: "10.79.0.0/24", Duplex: "half", DelayMS: 5, Rate: rate}},
 	})
-	pair, err := bench.NewPair(ctx, profile, unicast(boxes(b, world, bench.Dir(b), bench.Binary(b))))
+	pair, err := bench.NewPair(ctx, config.Default().Profile, boxes(b, world, bench.Dir(b), bench.Binary(b)))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -126,9 +124,6 @@ func flash(b *testing.B, profile string, rate float64) {
 	defer stop()
 	for tag, a := range map[string]*arrivals{flashTag: urgent, bulkTag: bulk} {
 		go func() { _ = pair.B.API.Arrived(watching, tag, a.saw) }()
-	}
-	if err := world.Apply(linkemu.Change{Net: "air", Rate: &rate}); err != nil {
-		b.Fatal(err)
 	}
 	n := int(rate/8*length.Seconds()/bulkBytes) + 1 // as much as the link could carry if it carried nothing else
 	if err := fillBulk(ctx, pair.A, n); err != nil {
