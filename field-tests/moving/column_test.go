@@ -96,7 +96,7 @@ func (u *unit) checkFilesAlongColumn() {
 	large := u.sendFile(head, tail, largeBytes)
 	beside := u.flashesBeside(large, head, tail, flashEvery)
 	u.t.Logf("2 MB from end to end: %s; seconds of each FLASH alone: %s; beside it: %s", seconds(large.delay()), listDelays(alone), listDelays(beside))
-	u.atMost("FLASH beside 2 MB, p95", delays(beside).Percentile(95), delays(alone).Percentile(95)+hops*maxDelayBehindFile)
+	u.atMost("FLASH beside 2 MB, p95", delays(beside).Percentile(95), u.timeAlone(alone)+hops*maxDelayBehindFile)
 }
 
 // ends returns the first and the last member of the column.

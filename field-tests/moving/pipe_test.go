@@ -63,12 +63,20 @@ func (c pipeCase) script(u *unit) {
 	beside := u.flashesBeside(file, sender, receiver, c.flashEvery)
 	u.t.Logf("beside the file: seconds of each FLASH: %s; %s", listDelays(beside), pings.summary(file.sent))
 	u.logConnections("after the file")
-	u.atMost("FLASH beside the file, p95", delays(beside).Percentile(95), delays(alone).Percentile(95)+maxDelayBehindFile)
+	u.atMost("FLASH beside the file, p95", delays(beside).Percentile(95), u.timeAlone(alone)+maxDelayBehindFile)
 
 	tcp, err := copyByTCP(u.t.Context(), sender.host, receiver.host, c.fileBytes, transferLimit)
 	u.require(err)
 	u.t.Logf("%d bytes: the file %s, plain TCP %s", c.fileBytes, seconds(file.delay()), seconds(tcp))
 	u.atLeastPercent("the file's rate against plain TCP", percentOfRate(file.delay(), tcp), minPercentOfTCP)
+}
+
+// timeAlone returns the median, so that one late FLASH does not raise a limit that builds on it.
+func (u *unit) timeAlone(alone []mail) time.Duration {
+	const slowest = 2 * time.Second // three round trips of a satellite hop
+	median := delays(alone).Percentile(50)
+	u.atMost("FLASH alone, median", median, slowest)
+	return median
 }
 
 // percentOfRate compares the rates of two transfers of the same size.

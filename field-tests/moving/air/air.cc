@@ -2,7 +2,7 @@
 //
 // air carries the Ethernet frames of TAP devices over ns-3's radio models, in real time.
 // It links ns-3, which is under the GPL-2.0. It must therefore remain a separate program that
-// the tests build for themselves, and must never be linked into or shipped with Outrider.
+// the tests build for themselves. It must never be linked into Outrider, nor its binary shipped.
 //
 //   air MODEL SEED NODES
 //
