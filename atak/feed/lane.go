@@ -109,6 +109,12 @@ func (l *lane) take() (j job, ok bool) {
 	return j, true
 }
 
+func (l *lane) alertIsFirst() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.order) > 0 && isAlert(new(l.by[l.order[0]].Event))
+}
+
 // round returns how long it will take to send all waiting jobs.
 func (l *lane) round() time.Duration {
 	l.mu.Lock()
@@ -118,6 +124,12 @@ func (l *lane) round() time.Duration {
 
 // run calls handle for each job, at the lane's rate, until ctx ends.
 func (l *lane) run(ctx context.Context, handle func(job)) {
+	l.runPaced(ctx, func() time.Duration { return 0 }, handle)
+}
+
+// runPaced is run for a path that can be full. While pause returns a time after which to ask
+// again, only alerts leave the lane.
+func (l *lane) runPaced(ctx context.Context, pause func() time.Duration, handle func(job)) {
 	limiter := rate.NewLimiter(rate.Every(l.period), l.burst)
 	for ctx.Err() == nil {
 		// Wait for a token of the rate limiter without taking it. The job is chosen after the
@@ -128,6 +140,14 @@ func (l *lane) run(ctx context.Context, handle func(job)) {
 			case <-ctx.Done():
 				return
 			}
+		}
+		if wait := pause(); wait > 0 && !l.alertIsFirst() {
+			select {
+			case <-time.After(wait):
+			case <-l.wake:
+			case <-ctx.Done():
+			}
+			continue
 		}
 		j, ok := l.take()
 		if !ok {

@@ -104,11 +104,10 @@ func (o *outlet) connect(ctx context.Context) error {
 		})
 		workers.Go(func() {
 			socket := inflight.SocketOf(conn)
-			o.out.run(ctx, func(j job) {
+			o.out.runPaced(ctx, func() time.Duration { return socket.Pause(0) }, func(j job) {
 				if ctx.Err() != nil || o.mayExport(context.WithoutCancel(ctx), j) && !write(j.Shifted(clock.Lead(o.now()))) {
 					o.queue(j) // for the next connection
 				}
-				_ = socket.Wait(ctx, j.size) // the next events wait in the lane, where an alert can overtake them
 			})
 		})
 	})

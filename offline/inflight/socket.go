@@ -1,7 +1,6 @@
 package inflight
 
 import (
-	"context"
 	"errors"
 	"net"
 	"sync"
@@ -29,7 +28,25 @@ type Socket struct {
 
 	mu             sync.Mutex
 	sent, received counter
-	emptyAt        time.Time // when nothing was last found in flight
+	drain          drain
+}
+
+// A drain holds bulk data back once in DrainEvery, until the bytes that were then in flight are
+// acknowledged. It does not wait for an empty queue, which urgent data could prevent for ever.
+type drain struct {
+	endedAt time.Time
+	until   uint64 // the total of acknowledged bytes that ends it; 0 between drains
+}
+
+func (d *drain) holds(now time.Time, acknowledged uint64, unacknowledged int) bool {
+	complete := d.until != 0 && acknowledged >= d.until
+	switch {
+	case complete || unacknowledged == 0:
+		*d = drain{endedAt: now}
+	case d.until == 0 && now.Sub(d.endedAt) >= DrainEvery:
+		d.until = acknowledged + uint64(unacknowledged)
+	}
+	return d.until != 0
 }
 
 // A counter feeds a Meter from a total that is read from time to time.
@@ -62,7 +79,7 @@ func SocketOf(conn net.Conn) *Socket {
 			return nil
 		}
 		now := time.Now()
-		return &Socket{raw: raw, sent: counter{readAt: now}, received: counter{readAt: now}, emptyAt: now}
+		return &Socket{raw: raw, sent: counter{readAt: now}, received: counter{readAt: now}, drain: drain{endedAt: now}}
 	}
 	return nil
 }
@@ -83,7 +100,8 @@ func idleRoundTrip(info *unix.TCPInfo) time.Duration {
 
 // Pause returns 0 if a piece of bulk data of the given size may be written now, and otherwise how
 // long to wait before asking again. Half of it has to fit, unless nothing is in flight. It
-// returns 0 for a connection that has failed, so that the write reports why.
+// returns 0 for a connection that has failed, so that the write reports why. Small messages
+// pass a size of 0.
 func (s *Socket) Pause(size int) time.Duration {
 	if s == nil {
 		return 0
@@ -94,29 +112,20 @@ func (s *Socket) Pause(size int) time.Duration {
 	if err != nil || info.State == unix.BPF_TCP_CLOSE {
 		return 0
 	}
-	if unacknowledged == 0 {
-		s.emptyAt = time.Now()
-	}
+	return s.pauseFor(size, info, unacknowledged)
+}
+
+// pauseFor is Pause for given counters. The caller holds s.mu.
+func (s *Socket) pauseFor(size int, info *unix.TCPInfo, unacknowledged int) time.Duration {
+	draining := s.drain.holds(time.Now(), info.Bytes_acked, unacknowledged)
 	behindLoss := int(info.Sacked) * int(info.Snd_mss) // these bytes have left the path
 	roundTrip := idleRoundTrip(info)
 	limit := s.sent.limit(info.Bytes_acked+uint64(behindLoss), roundTrip)
-	fits := unacknowledged-behindLoss+size/2 <= limit && time.Since(s.emptyAt) < DrainEvery
+	fits := unacknowledged-behindLoss+size/2 <= limit && !draining
 	if fits || unacknowledged == 0 {
 		return 0
 	}
 	return min(max(max(roundTrip, time.Since(s.sent.grownAt))/pausesPerRoundTrip, minPause), maxPause)
-}
-
-// Wait returns when Pause is 0, or with the error of ctx.
-func (s *Socket) Wait(ctx context.Context, size int) error {
-	for pause := s.Pause(size); pause > 0; pause = s.Pause(size) {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
 }
 
 // LimitPeer limits what the other end may have in flight, through TCP's receive window, and returns

@@ -12,6 +12,7 @@ import (
 	"mime/multipart"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/textproto"
 	"net/url"
 	"slices"
@@ -42,9 +43,7 @@ func newFileServer(c Config, s Store) *fileServer {
 		if err != nil {
 			return nil, err
 		}
-		socket := inflight.SocketOf(conn)
-		go socket.LimitPeer()
-		return fileConn{conn, socket}, nil
+		return fileConn{conn, inflight.SocketOf(conn)}, nil
 	}
 	return &fileServer{c.FilesAddress, &http.Transport{DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}, table[bool]{s, "hq/uploading"}}
 }
@@ -73,11 +72,11 @@ func (c fileConn) Write(b []byte) (written int, err error) {
 }
 
 func (c fileConn) writePart(b []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(stallTime))
-	ctx, cancel := context.WithTimeout(context.Background(), stallTime) // closing the connection also ends the wait
-	defer cancel()
-	if err := c.socket.Wait(ctx, len(b)); err != nil {
-		return 0, err
+	deadline := time.Now().Add(stallTime)
+	_ = c.SetDeadline(deadline)
+	// After the deadline the write fails. Closing the connection also ends the wait.
+	for pause := c.socket.Pause(len(b)); pause > 0 && time.Now().Before(deadline); pause = c.socket.Pause(len(b)) {
+		time.Sleep(pause)
 	}
 	return c.Conn.Write(b)
 }
@@ -161,11 +160,19 @@ func formOf(p Package) payload {
 
 // download opens a file. Its reader ends with an error unless the content has the hash.
 func (fs *fileServer) download(ctx context.Context, sha string) (io.ReadCloser, error) {
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: limitServer})
 	body, err := fs.open(ctx, http.MethodGet, "sync/content?hash="+url.QueryEscape(sha), payload{})
 	if err != nil {
 		return nil, err
 	}
 	return &verifier{ReadCloser: body, want: sha, sum: sha256.New()}, nil
+}
+
+// limitServer keeps a download from filling the path's queue. The connection ends with the download.
+func limitServer(got httptrace.GotConnInfo) {
+	if conn, ok := got.Conn.(fileConn); ok {
+		go conn.socket.LimitPeer()
+	}
 }
 
 type verifier struct {
