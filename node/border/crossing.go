@@ -34,9 +34,22 @@ const (
 const (
 	laneStatements = iota
 	laneFlash
-	laneRoutine = laneFlash + int(bundle.Flash-bundle.Routine)
+	// A FLASH may need the start of an epoch (a sender's new key), whatever its precedence. Unlike
+	// FLASH these wait for room, because a gateway that reconnects may hold hundreds.
+	laneEpochs
+	laneRoutine = laneEpochs + int(bundle.Flash-bundle.Routine)
 	lanes       = laneRoutine + 1
 )
+
+func laneOf(h bundle.Header) int {
+	switch {
+	case h.Precedence >= bundle.Flash:
+		return laneFlash
+	case h.Kind == bundle.KindEpoch:
+		return laneEpochs
+	}
+	return laneRoutine - int(h.Precedence-bundle.Routine)
+}
 
 // A connection is one session between the federation gateways of two networks. They exchange
 // bundles (encrypted messages) and statements (signed records about users and the agreement, of
@@ -191,7 +204,7 @@ func (c *connection) offerRecord(r store.Record, justArrived bool) {
 	if err != nil || !crosses(h.Kind) {
 		return
 	}
-	it := &item{offer: frameMail, lane: laneFlash + int(bundle.Flash-min(h.Precedence, bundle.Flash))}
+	it := &item{offer: frameMail, lane: laneOf(h)}
 	it.unasked = justArrived && it.lane == laneFlash
 	if h.Kind == bundle.KindBlob {
 		payload, _ := c.b.Store.Payload(r.ID)
@@ -285,8 +298,9 @@ var errOver = errors.New("the agreement is over")
 // did, the two gateways would deadlock when both directions are full.
 func (c *connection) write(ctx context.Context) error {
 	for {
-		pause := c.socket.Pause(blob.LeafSize)
-		f, ok := c.next(ctx, pause == 0)
+		mailPause := c.socket.Pause(0)
+		pause := max(mailPause, c.socket.Pause(blob.LeafSize))
+		f, ok := c.next(ctx, mailPause == 0, pause == 0)
 		if ok {
 			n, err := f.writeTo(c.conn)
 			c.sent.Add(uint64(n))
@@ -312,12 +326,12 @@ func (c *connection) write(ctx context.Context) error {
 }
 
 // next returns the most urgent frame. Without room on the link, only replies, requests and FLASH go.
-func (c *connection) next(ctx context.Context, room bool) (frame, bool) {
+func (c *connection) next(ctx context.Context, roomForMail, roomForLeaf bool) (frame, bool) {
 	l := c.link()
 	for {
-		f, id, ok := c.pick(l, room)
+		f, id, ok := c.pick(l, roomForMail)
 		if !ok && l != nil && !l.over() {
-			return c.files.next(room)
+			return c.files.next(roomForLeaf)
 		}
 		if f.Kind != frameBundle {
 			return f, ok

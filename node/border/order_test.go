@@ -34,6 +34,34 @@ func TestFlashGoesBeforeABacklogAndNeedsNoRoom(t *testing.T) {
 	}
 }
 
+func TestStartsOfEpochsFollowFlashAndWaitForRoom(t *testing.T) {
+	c := &connection{items: map[bundle.ID]*item{}}
+	eagle, _, _ := joined(t)
+	l := borderOf(eagle).currentView().links[0]
+	ranked := []bundle.Header{
+		{Kind: bundle.KindMessage, Precedence: bundle.Flash},
+		{Kind: bundle.KindEpoch, Precedence: bundle.Routine},
+		{Kind: bundle.KindMessage, Precedence: bundle.Immediate},
+		{Kind: bundle.KindMessage, Precedence: bundle.Priority},
+		{Kind: bundle.KindMessage, Precedence: bundle.Routine},
+	}
+	for i, h := range slices.Backward(ranked) {
+		c.add(bundle.ID{byte(i)}, &item{offer: frameMail, lane: laneOf(h)})
+	}
+	for i := range ranked {
+		f, _, ok := c.pick(l, false)
+		if want := i == 0; ok != want {
+			t.Fatalf("offer %d goes without room = %v, want %v", i, ok, want)
+		}
+		if !ok {
+			f, _, _ = c.pick(l, true)
+		}
+		if got, want := f.ids(), []bundle.ID{{byte(i)}}; !slices.Equal(got, want) {
+			t.Errorf("offer %d = %v, want %v", i, got, want)
+		}
+	}
+}
+
 // A gateway of release 4 forgets a request when the next one comes.
 func TestRequestsAtOnceFollowTheHello(t *testing.T) {
 	for announced, want := range map[uint32][]uint32{0: {0}, maxAsks: {0, 1}} {
