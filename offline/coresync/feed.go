@@ -157,7 +157,7 @@ func (f *Feed) download(ctx context.Context, s *session) error {
 		}
 		// Only an answer that waited neither for news nor behind uploads shows the link's rate.
 		if got := len(a.Data) + len(a.Offers); backlog && !queued && got > size/8 {
-			busy := max(time.Since(began)-f.edge.downloads.roundTrip(), time.Millisecond)
+			busy := max(time.Since(began)-s.roundTrip(), time.Millisecond)
 			size = int(min(max(int64(got)*int64(pollSpan)/int64(busy), pollLeast), 2*int64(size), maxPoll))
 		}
 		backlog = a.Pending > 0

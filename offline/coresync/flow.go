@@ -10,6 +10,17 @@ import (
 	"outrider/offline/inflight"
 )
 
+const (
+	// maxCoreTime is the most of an answer's delay that is attributed to the core's work, such as
+	// replication and fsync. The rest counts as a queue.
+	maxCoreTime = time.Second
+
+	// measureIdle waits for empty windows as long as so many answers take, within these bounds.
+	drainAnswers = 4
+	minDrainTime = time.Second
+	maxDrainTime = 30 * time.Second // two pieces take 14 s at 9.6 kb/s
+)
+
 // A flowWindow is a congestion window: it bounds the bytes in flight in one direction of the
 // link. It keeps the link busy with a short queue, by the rule of package inflight,
 // because data in flight delays more urgent messages and is wasted by a disconnect.
@@ -26,8 +37,16 @@ type flowWindow struct {
 	bytesInFlight int           // bytes in flight
 	itemsInFlight int           // items in flight
 	idleRTT       time.Duration // round-trip time of the idle link
+	quickest      timedAnswer   // the quickest since idleRTT was set; zero if there was none
+	latestTook    time.Duration // how long the latest answer took
 	arrived       uint64        // places given out so far
 	waiting       []*windowSlot // sorted; the first is admitted next
+}
+
+// A timedAnswer is how long the answer to a message of some size took.
+type timedAnswer struct {
+	took time.Duration
+	size int
 }
 
 // A windowSlot is one message's claim on a flowWindow. The caller sets the first group of
@@ -97,13 +116,20 @@ func (f *flowWindow) acquire(ctx context.Context, p *windowSlot) error {
 		f.free(p)
 	} else {
 		f.waiting = slices.DeleteFunc(f.waiting, func(q *windowSlot) bool { return q == p })
+		f.admitWaiting()
 	}
 	return ctx.Err()
 }
 
-// limit returns the window's size in bytes. f.mu must be held.
+// limit returns the window's size in bytes. The idle round trip lacks the time that the core takes
+// to store or load data, so the quickest real answer is tried as the round trip too. That one
+// includes the message's own transmission, which subtracting its size takes out. f.mu must be held.
 func (f *flowWindow) limit() int {
-	return f.fit(min(f.answered.Limit(time.Now(), f.idleRTT), windowMax))
+	now := time.Now()
+	answerTime := min(max(f.quickest.took, f.idleRTT), f.idleRTT+maxCoreTime)
+	withCore := f.answered.Limit(now, answerTime) - f.quickest.size
+	recent := f.answered // a copy, because Limit forgets what the longer time still needs
+	return f.fit(min(max(recent.Limit(now, f.idleRTT), withCore), windowMax))
 }
 
 // fits reports whether the window has space for at least half of p, so that it is full on average
@@ -124,6 +150,10 @@ func (f *flowWindow) admit(p *windowSlot) {
 func (f *flowWindow) free(p *windowSlot) {
 	f.bytesInFlight -= p.size
 	f.itemsInFlight -= 1 + p.extraItems
+	f.admitWaiting()
+}
+
+func (f *flowWindow) admitWaiting() {
 	for len(f.waiting) > 0 && f.fits(f.waiting[0]) {
 		next := f.waiting[0]
 		f.waiting = f.waiting[1:]
@@ -138,7 +168,11 @@ func (f *flowWindow) release(p *windowSlot, answered bool) {
 	if answered {
 		now := time.Now()
 		f.answered.Delivered(p.admittedAt, now, p.size)
-		f.idleRTT = min(f.idleRTT, now.Sub(p.admittedAt))
+		f.latestTook = now.Sub(p.admittedAt)
+		f.idleRTT = min(f.idleRTT, f.latestTook)
+		if f.quickest.took == 0 || f.latestTook < f.quickest.took {
+			f.quickest = timedAnswer{f.latestTook, p.size}
+		}
 	}
 	f.free(p)
 }
@@ -149,6 +183,7 @@ func (f *flowWindow) setIdleRTT(took time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.idleRTT = took
+	f.quickest = timedAnswer{}
 }
 
 // busy reports whether the window is over half full, so that a request would queue behind other data.
@@ -158,10 +193,11 @@ func (f *flowWindow) busy() bool {
 	return f.bytesInFlight > f.limit()/2
 }
 
-func (f *flowWindow) roundTrip() time.Duration {
+// drainTime returns how long the window may take to run empty.
+func (f *flowWindow) drainTime() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.idleRTT
+	return min(max(drainAnswers*f.latestTook, minDrainTime), maxDrainTime)
 }
 
 // size returns how many bytes may be in flight.
@@ -182,10 +218,16 @@ func (e *Edge) followRoundTrip(s *session) {
 }
 
 // measureIdle lets the windows run empty, and gives them the round trip that ping then measures.
-// Only FLASH passes meanwhile.
+// Only FLASH passes meanwhile, so it gives up if an answer is overdue.
 func measureIdle(ctx context.Context, ping func() (time.Duration, error), windows ...*flowWindow) {
+	var patience time.Duration
 	for _, f := range windows {
-		all := &windowSlot{size: 2 * windowMax}
+		patience = max(patience, f.drainTime())
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, f := range windows {
+		all := &windowSlot{precedence: bundle.Immediate, size: 2 * windowMax} // a backlog must not overtake it
 		if f.acquire(ctx, all) != nil {
 			return
 		}

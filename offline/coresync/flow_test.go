@@ -160,3 +160,77 @@ func TestFlowFollowsALongerPath(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// keepFull sends pieces that are answered after a fixed time, until the test ends.
+func keepFull(t *testing.T, f *flowWindow, precedence bundle.Precedence, answerTime time.Duration) {
+	var all sync.WaitGroup
+	t.Cleanup(all.Wait)
+	for range 100 {
+		all.Go(func() {
+			for t.Context().Err() == nil {
+				if p := (&windowSlot{precedence: precedence, size: pieceSize}); f.acquire(t.Context(), p) == nil {
+					time.Sleep(answerTime)
+					f.release(p, true)
+				}
+			}
+		})
+	}
+}
+
+func TestFlowGrowsWithASlowCoreOnALAN(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFlowWindow()
+		f.setIdleRTT(time.Millisecond)
+		keepFull(t, f, bundle.Routine, 600*time.Millisecond)
+		time.Sleep(15 * time.Second)
+		if got, want := f.size(), 100*pieceSize; got < want {
+			t.Errorf("window = %d, want at least %d", got, want)
+		}
+	})
+}
+
+func TestBothWindowsDrainBesideABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 700 * time.Millisecond
+		down, up := newFlowWindow(), newFlowWindow()
+		keepFull(t, down, bundle.Routine, roundTrip)
+		keepFull(t, up, bundle.Priority, roundTrip)
+		time.Sleep(inflight.DrainEvery)
+		began, pinged := time.Now(), false
+		measureIdle(t.Context(), func() (time.Duration, error) {
+			pinged = true
+			if got := down.itemsInFlight + up.itemsInFlight - 2; got != 0 {
+				t.Errorf("%d messages are in flight with the ping, want none", got)
+			}
+			return roundTrip, nil
+		}, down, up)
+		if took := time.Since(began); !pinged || took > 2*roundTrip {
+			t.Errorf("pinged = %v after %v, want true within %v", pinged, took, 2*roundTrip)
+		}
+	})
+}
+
+func TestDrainGivesUpOnALostAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		down, up := newFlowWindow(), newFlowWindow()
+		if err := up.acquire(t.Context(), &windowSlot{size: 100}); err != nil {
+			t.Fatal(err)
+		}
+		go measureIdle(t.Context(), func() (time.Duration, error) {
+			t.Error("it pings beside a message in flight")
+			return 0, nil
+		}, down, up)
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*minDrainTime)
+		defer cancel()
+		var all sync.WaitGroup
+		for name, f := range map[string]*flowWindow{"download": down, "upload": up} {
+			all.Go(func() {
+				if err := f.acquire(ctx, &windowSlot{size: 100}); err != nil {
+					t.Errorf("%s behind the drain: %v", name, err)
+				}
+			})
+		}
+		all.Wait()
+	})
+}
