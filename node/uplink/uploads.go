@@ -220,8 +220,13 @@ func (f *coreFiles) upload(file *coreFile, group int, g *coreGroup) {
 	delete(file.groups, group)
 }
 
-// awaitsLeaves reports whether the node has yet to write leaves of the file. The caller holds coreFiles.mu.
-func (file *coreFile) awaitsLeaves() bool {
+// awaitsLeaves reports whether the node is sure to write more leaves of the file. It is not if its
+// disk has lost some. The caller holds f.mu.
+func (f *coreFiles) awaitsLeaves(root blob.Root) bool {
+	file := f.byRoot[root]
+	if lost, _ := f.down.lacks(root); file == nil || len(lost) > 0 {
+		return false
+	}
 	complete := len(file.own)
 	for group, g := range file.groups {
 		if g.have == len(g.leaves) && !file.own[group] {
@@ -255,7 +260,7 @@ func (f *coreFiles) retryFailed(root blob.Root) (err error) {
 // leaves one running: the agent writes nothing during a sync, and the link would run empty.
 func (f *coreFiles) awaitUploads(roots []blob.Root) {
 	f.mu.Lock()
-	ends := slices.ContainsFunc(roots, func(root blob.Root) bool { return f.byRoot[root] == nil || !f.byRoot[root].awaitsLeaves() })
+	ends := slices.ContainsFunc(roots, func(root blob.Root) bool { return !f.awaitsLeaves(root) })
 	f.mu.Unlock()
 	if ends {
 		f.uploads.Wait()

@@ -49,42 +49,67 @@ func (e *deafEdge) Have(context.Context, blob.Descriptor) ([]coresync.Holding, e
 	return nil, nil
 }
 
+// openFile begins the upload of a file of which the node has lost some chunks. write writes a range of leaves and syncs.
+func openFile(t *testing.T, edge *deafEdge, leaves int, lost []int) (files coreFiles, write func(first, end int) error) {
+	data := make([]byte, blob.LeafSize)
+	var bld blob.Builder
+	for range leaves {
+		if err := bld.AddLeaf(data); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d := blob.Descriptor{Length: uint64(leaves) * blob.LeafSize}
+	root, hashes := bld.Finish()
+	d.Root = root
+	down := newDownloads(nil, func(blob.Root) ([]int, bool) { return lost, true }, nil)
+	files = newCoreFiles(t.Context(), edge, down)
+	if _, err := files.open(d); err != nil {
+		t.Fatal(err)
+	}
+	write = func(first, end int) (err error) {
+		for i := first; i < end; i++ {
+			err = errors.Join(err, files.writeLeaf(root, i, data))
+		}
+		return errors.Join(err, files.sync([]blob.Root{root}))
+	}
+	for group := range d.Geometry().Groups() {
+		proof, err := blob.Proof(hashes, group).MarshalBinary()
+		if err == nil {
+			err = files.writeProof(root, group, proof)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return files, write
+}
+
+// No later sync would report or repeat an upload that is left running.
+func TestSyncAwaitsTheLastChunkThatTheNodeHas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, write := openFile(t, &deafEdge{}, 2*blob.GroupLeaves, []int{1})
+		defer files.close()
+		files.mu.Lock()
+		for _, file := range files.byRoot {
+			file.wanted = false // the loss was found after the file was opened
+		}
+		files.mu.Unlock()
+		if write(0, blob.GroupLeaves) == nil {
+			t.Fatal("a chunk counts as written that is not there")
+		}
+		if err := write(0, blob.GroupLeaves); err != nil || !files.idle() {
+			t.Errorf("given again: error %v and idle = %v, want none and true", err, files.idle())
+		}
+	})
+}
+
 // A chunk that could not be put goes again with the next leaves, though its own count as written.
 // The file's last leaves do not count while a failure is unreported.
 func TestCoreChunkGoesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaves = blob.GroupLeaves + 3
-		data := make([]byte, blob.LeafSize)
-		var bld blob.Builder
-		for range leaves {
-			if err := bld.AddLeaf(data); err != nil {
-				t.Fatal(err)
-			}
-		}
-		d := blob.Descriptor{Length: leaves * blob.LeafSize}
-		root, hashes := bld.Finish()
-		d.Root = root
 		edge := &deafEdge{}
-		lacksNothing := newDownloads(nil, func(blob.Root) ([]int, bool) { return nil, true }, nil)
-		files := newCoreFiles(t.Context(), edge, lacksNothing)
-		if _, err := files.open(d); err != nil {
-			t.Fatal(err)
-		}
-		write := func(first, end int) (err error) {
-			for i := first; i < end; i++ {
-				err = errors.Join(err, files.writeLeaf(root, i, data))
-			}
-			return errors.Join(err, files.sync([]blob.Root{root}))
-		}
-		for group := range d.Geometry().Groups() {
-			proof, err := blob.Proof(hashes, group).MarshalBinary()
-			if err == nil {
-				err = files.writeProof(root, group, proof)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
+		files, write := openFile(t, edge, leaves, nil)
 		if err := write(0, 20); err != nil {
 			t.Fatal(err)
 		}
