@@ -210,6 +210,7 @@ field: go
 	-$(STAGE) field-net-seeds env NET_SEEDS=300 COMPANY=all $(TEST) -timeout 0 -v -run 'TestNetSeeds|TestCompany' ./field-tests/week
 	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
+	-$(STAGE) field-longhaul $(TEST) -tags field -v ./field-tests/longhaul
 	-$(STAGE) field-radios $(TEST) -tags field -timeout 0 -v -run Minutes ./field-tests/radios
 	-$(STAGE) field-moving sh -c 'sh .ci/setup ns3 && MOVING_SEEDS=3 $(TEST) -tags field -timeout 0 -parallel 3 -v -skip TestDrive ./field-tests/moving'
 	-$(STAGE) field-drive sh -c 'sh .ci/setup ns3 && MOVING_SEEDS=2 $(TEST) -tags field -timeout 0 -parallel 6 -v -run TestDrive ./field-tests/moving'
