@@ -30,7 +30,8 @@ const (
 	fileTime   = 25 * time.Second        // for which the file would fill the path
 	flashEvery = 2300 * time.Millisecond // a federation gateway takes 12 at once, and 12 more a minute
 	aloneCount = 3
-	tcpPayload = 1448.0 / 1514 // of a full Ethernet frame
+	maxBeside  = int(4 * fileTime / flashEvery) // ends the measurement if the file stalls
+	tcpPayload = 1448.0 / 1514                  // of a full Ethernet frame
 	pathNet    = "haul"
 	pathSubnet = "10.81.0.0/24"
 )
@@ -147,7 +148,7 @@ func (s *stage) measure(d direction) {
 	defer stop()
 	arrived := d.file(data)
 	s.Await("the file to begin", func() (bool, error) { return moved() > len(data)/20, nil })
-	for deadline := time.Now().Add(4 * fileTime); moved() < len(data)*9/10 && time.Now().Before(deadline); {
+	for moved() < len(data)*9/10 && len(beside) < maxBeside {
 		beside = append(beside, s.timeFlash(d))
 	}
 	s.Await("the file", func() (bool, error) { return arrived(), nil })
