@@ -52,7 +52,10 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	queued := excess > gap+gap/8+10*time.Millisecond
 	behindOwn := excess > at-n.lastAt && h.flags&flagPaired == 0 // otherwise it waited for others, and slowing its sender is no cure
 	showsRate := paired || queued || gap < m.air(size)*2/3
-	if n.confirmed && m.slots.note(now, size+m.overhead, gap, m.rate) { // a short gap or wait may be due to the slots alone
+	if n.confirmed && !paired && n.lastAt == m.arrived { // its sender has spaced it from the frame before
+		m.slots.note(now, size+m.overhead, gap, m.rate)
+	}
+	if m.slots.seen(now) { // a short gap or wait may be due to the slots alone
 		showsRate = paired || lost == 0 && excess > gap+slotJitter
 	}
 	if n.confirmed && 4*size >= e.frameSize() && showsRate {

@@ -130,22 +130,23 @@ func (m *meter) adopt(rate int64) {
 // sample takes the airtime of one frame. A frame that was not heard lengthens a gap, so
 // the estimate lies above the median. A steep fall is believed sooner: queues grow fast.
 func (m *meter) sample(now Time, size int, gap time.Duration) {
-	before := m.rate
 	copy(m.samples[1:], m.samples[:])
 	gap -= min(m.beyondRate(size), gap*3/4)
 	m.samples[0] = min(max(int64(size+m.overhead)*int64(time.Second)/int64(max(gap, 1)), minRate), maxRate)
 	if now-m.sampled > loadWindow {
 		m.fresh = 0
 	}
-	if best := slices.Max(m.samples[:3]); best < m.rate/3 && !m.slots.seen(now) {
+	maySpanSlots := m.slots.seen(now) && gap < 2*slotJitter
+	if best := slices.Max(m.samples[:3]); best < m.rate/3 && !maySpanSlots {
 		m.adopt(best)
 		m.fresh = 2
 	}
-	sorted := m.samples
-	slices.Sort(sorted[:])
-	m.rate = sorted[4]
 	if m.slots.seen(now) {
-		m.rate = m.slots.average(size+m.overhead, gap, before)
+		m.rate = m.slots.average(size+m.overhead, gap, m.rate)
+	} else {
+		sorted := m.samples
+		slices.Sort(sorted[:])
+		m.rate = sorted[4]
 	}
 	m.sampled = now
 	m.fresh++

@@ -9,6 +9,7 @@ const (
 	thinRate    = 200_000 // bytes per second up to which a channel is shared by broadcast
 	burstRate   = 4 * thinRate
 	slotsMemory = 5 * time.Minute
+	minBursts   = 3 // a single one may be a frame that was held up on the way
 	// slotJitter is the delay that slots alone may add. A frame that has waited longer was queued.
 	slotJitter = 250 * time.Millisecond
 	// slotBytes is the amount of frames over which the gaps are averaged.
@@ -17,19 +18,24 @@ const (
 
 // slots detects such a radio. The zero value is ready.
 type slots struct {
-	until Time // of the last burst, plus slotsMemory
+	bursts int  // frames that arrived with the one before, none of them slotsMemory after the last
+	until  Time // of the last one, plus slotsMemory
 }
 
-// note takes the gap before a frame of so many bytes, and reports whether the radio has slots.
-func (s *slots) note(now Time, bytes int, gap time.Duration, rate int64) bool {
-	inBurst := gap < time.Duration(bytes)*time.Second/burstRate
-	if inBurst && rate < thinRate {
-		s.until = now + slotsMemory
+// note takes the gap before a frame of so many bytes, which its sender had spaced.
+func (s *slots) note(now Time, bytes int, gap time.Duration, rate int64) {
+	inBurst := gap >= 0 && gap < time.Duration(bytes)*time.Second/burstRate
+	if !inBurst || rate >= thinRate {
+		return
 	}
-	return s.seen(now)
+	if now >= s.until {
+		s.bursts = 0
+	}
+	s.bursts = min(s.bursts+1, minBursts)
+	s.until = now + slotsMemory
 }
 
-func (s *slots) seen(now Time) bool { return now < s.until }
+func (s *slots) seen(now Time) bool { return s.bursts == minBursts && now < s.until }
 
 // average returns a rate in bytes per second after one more frame.
 func (s *slots) average(bytes int, gap time.Duration, rate int64) int64 {

@@ -26,3 +26,23 @@ func TestSlotsDoNotInflateTheRate(t *testing.T) {
 		}
 	}
 }
+
+func TestASteepFallIsFollowedAtOnce(t *testing.T) {
+	const rate, size = 32_000, 1200
+	for bursts, wantSlots := range map[int]bool{0: false, 1: false, minBursts: true} {
+		m := newMeter(rate, 0, size)
+		now := Time(time.Minute)
+		for range bursts {
+			m.slots.note(now, size, 0, m.rate)
+		}
+		if got := m.slots.seen(now); got != wantSlots {
+			t.Errorf("after %d bursts slots are seen: %v, want %v", bursts, got, wantSlots)
+		}
+		for range 3 {
+			m.sample(now, size, size*time.Second/(rate/16))
+		}
+		if m.differs(rate/16, 25) {
+			t.Errorf("after %d bursts and three slow frames the rate is %d B/s, want about %d", bursts, m.rate, rate/16)
+		}
+	}
+}
