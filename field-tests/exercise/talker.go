@@ -27,7 +27,8 @@ const (
 	talkBoxBytes    = 52
 	spurtIDBytes    = 8
 
-	answerWait = 10 * time.Second // for the node's answer to a press
+	answerWait      = 10 * time.Second // for the node's answer to a press
+	keyRequestPause = time.Second      // between two requests for one speaker's key
 )
 
 // A talkEvent is a message from the node to a page. Pages and spurts are named in hex.
@@ -35,6 +36,7 @@ type talkEvent struct {
 	Type, Spurt, Page, Reason string
 	Bundle                    int // audio frames in a packet
 	Whole                     bool
+	Box                       []byte // a key, or one byte that asks for it
 	Listeners                 []struct{ Page string }
 	Users                     []string
 }
@@ -42,7 +44,8 @@ type talkEvent struct {
 type talkPacket struct{ spoken, arrived time.Time }
 
 // A Talker does what a browser does on a push-to-talk channel, without sound and encryption.
-// Like a browser, it can play a speaker's packets only once it has that speaker's key.
+// Like a browser, it can play a speaker's packets only once it has that speaker's key, and asks for
+// a key that it lacks.
 type Talker struct {
 	conn    *websocket.Conn
 	answers chan talkEvent
@@ -53,6 +56,7 @@ type Talker struct {
 	listeners []string
 	told      map[string]bool         // the pages that have this page's key
 	keys      map[string]time.Time    // when the key of a page came
+	asked     map[string]time.Time    // when it was last requested
 	speakers  map[string]string       // the page of each spurt
 	packets   map[string][]talkPacket // by spurt
 	heardBy   map[string]int          // by spurt
@@ -73,7 +77,7 @@ func OpenTalker(ctx context.Context, api *wire.Client, room string) (*Talker, er
 	}
 	t := &Talker{
 		conn: conn, answers: make(chan talkEvent, 64), told: map[string]bool{}, keys: map[string]time.Time{},
-		speakers: map[string]string{}, packets: map[string][]talkPacket{}, heardBy: map[string]int{},
+		asked: map[string]time.Time{}, speakers: map[string]string{}, packets: map[string][]talkPacket{}, heardBy: map[string]int{},
 	}
 	t.say(ctx, object{"type": "listen", "user": session.UserID, "key": randomBytes(talkKeyBytes)})
 	t.reading.Go(func() { t.read(ctx) })
@@ -106,6 +110,9 @@ func (t *Talker) read(ctx context.Context) {
 			return
 		case kind == websocket.MessageBinary:
 			t.notePacket(b)
+			if page, due := t.keyToRequest(hex.EncodeToString(b[:spurtIDBytes])); due {
+				t.sendBox(ctx, page, []byte{0})
+			}
 		case json.Unmarshal(b, &e) == nil:
 			t.note(e)
 			t.answer(ctx, e)
@@ -121,6 +128,28 @@ func (t *Talker) notePacket(b []byte) {
 	t.packets[spurt] = append(t.packets[spurt], talkPacket{spoken, time.Now()})
 }
 
+// keyToRequest returns the speaker of a spurt, and whether to ask for its key now.
+func (t *Talker) keyToRequest(spurt string) (page string, due bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	page = t.speakers[spurt]
+	due = t.keys[page].IsZero() && time.Since(t.asked[page]) >= keyRequestPause
+	if due {
+		t.asked[page] = time.Now()
+	}
+	return page, due
+}
+
+func (t *Talker) canPlay(spurt string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.keys[t.speakers[spurt]].IsZero()
+}
+
+func (t *Talker) sendBox(ctx context.Context, page string, box []byte) {
+	t.say(ctx, object{"type": "boxes", "boxes": []object{{"to": page, "box": box}}})
+}
+
 func (t *Talker) note(e talkEvent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,7 +160,9 @@ func (t *Talker) note(e talkEvent) {
 			t.listeners = append(t.listeners, l.Page)
 		}
 	case "box":
-		t.keys[e.Page] = cmp.Or(t.keys[e.Page], time.Now())
+		if len(e.Box) == talkBoxBytes {
+			t.keys[e.Page] = cmp.Or(t.keys[e.Page], time.Now())
+		}
 	case "start":
 		t.speakers[e.Spurt] = e.Page
 	case "heard":
@@ -143,7 +174,9 @@ func (t *Talker) answer(ctx context.Context, e talkEvent) {
 	switch {
 	case e.Type == "beat":
 		t.say(ctx, object{"type": "beat"})
-	case e.Type == "end" && e.Whole:
+	case e.Type == "box" && len(e.Box) == 1:
+		t.sendBox(ctx, e.Page, randomBytes(talkBoxBytes))
+	case e.Type == "end" && e.Whole && t.canPlay(e.Spurt):
 		t.say(ctx, object{"type": "heard", "spurt": e.Spurt})
 	case e.Type == "granted" || e.Type == "busy" || e.Type == "lost":
 		t.answers <- e // at most two for each press, and Speak takes those of earlier presses
