@@ -35,6 +35,7 @@ type limit struct {
 	initial  int
 	delay    delayMeter
 	filledAt step.Time // when the window was last half full, or was halved for being unused
+	promptAt step.Time // when the last frame was sent that got its credit in time
 }
 
 func newLimit(now step.Time, usualRate uint64) limit {
@@ -89,6 +90,9 @@ func (m *limit) credited(now step.Time, f inflight, ackTime, rate uint64) {
 	took, target := roundTrip+waited, roundTrip+m.queueing()
 	longerPath := now.Sub(f.at) >= target+m.queueing()/2 // one way it may be just below the target, and starve the window
 	m.delay.noteCredit(now, f, took >= target || longerPath)
+	if took >= target && m.explainedByRepair(f, waited) {
+		return
+	}
 	if took >= target {
 		fits := scale(f.behind+f.bytes, target, took) // by the rate at which the frame and those before it have arrived
 		shrunk := max(m.bytes-scale(f.bytes, took-target, took), fits)
@@ -98,6 +102,7 @@ func (m *limit) credited(now step.Time, f inflight, ackTime, rate uint64) {
 		m.bytes = min(m.bytes, max(shrunk, minChunk))
 		return
 	}
+	m.promptAt = f.at
 	// A modem or shaper that takes a burst at once would look like a fast link.
 	plausible := int(min(2*rate*uint64(target.Milliseconds())/1000, maxLimit))
 	headroom := target - took
@@ -107,6 +112,13 @@ func (m *limit) credited(now step.Time, f inflight, ackTime, rate uint64) {
 	if f.busy && m.bytes < plausible {
 		m.bytes = min(m.bytes+scale(f.bytes, headroom, max(took, headroom)), plausible)
 	}
+}
+
+// explainedByRepair reports whether a late frame may have waited for the repair of one lost packet,
+// rather than in a queue. That delays the frames of one round trip, by little more than a round trip.
+func (m *limit) explainedByRepair(f inflight, waited time.Duration) bool {
+	repair := m.delay.roundTrip.value * 3 / 2
+	return waited < repair && f.at.Sub(m.promptAt) < repair
 }
 
 // scale returns bytes × numerator / denominator.
