@@ -34,7 +34,7 @@ func (b *baseline) add(f inflight, took, transmission time.Duration) (excess tim
 	case f.probe:
 		b.value = max(b.value, took-transmission)
 	case f.behind == 0 && f.bytes <= smallFrame:
-		b.value += (took - b.value) / baselineSmoothing
+		b.value += min(took-b.value, minQueueing/2) / baselineSmoothing // it may have met another link's queue
 	}
 	return took - b.value
 }
@@ -52,10 +52,11 @@ type delayMeter struct {
 	oneWay    baseline // includes the offset of the two clocks
 	usualRate uint64   // bytes per second, for the transmission time of a probe
 
-	onTimeAt step.Time     // when credit was last on time, or the last probe ended
-	patience time.Duration // for late credit
-	draining bool          // the next frame is to be a probe
-	drainEnd step.Time     // when a drain that has just begun is expected to end, else 0
+	onTimeAt  step.Time     // when credit was last on time, or the last probe ended
+	patience  time.Duration // for late credit
+	draining  bool          // the next frame is to be a probe
+	drainTime time.Duration // that a drain which has just begun is expected to take, else 0
+	probeAt   step.Time     // before which no frame is a probe, because other links are draining too
 }
 
 // queued returns how long a frame has waited. ackTime is frame.Ack.At.
@@ -80,21 +81,21 @@ func (r *delayMeter) noteCredit(now step.Time, f inflight, late bool) {
 		r.patience = minLateness
 	case !r.draining && f.at.Sub(r.onTimeAt) > r.patience:
 		r.draining = true
-		r.drainEnd = now.Add(min(now.Sub(f.at)*5/4, maxDrain)) // the last frame may take longer than this one
+		r.drainTime = min(now.Sub(f.at), maxDrain)
 		r.patience = min(2*r.patience, maxLateness)
 	}
 }
 
-// takeDrainEnd returns drainEnd once.
-func (r *delayMeter) takeDrainEnd() step.Time {
-	end := r.drainEnd
-	r.drainEnd = 0
-	return end
+// takeDrainTime returns drainTime once.
+func (r *delayMeter) takeDrainTime() time.Duration {
+	d := r.drainTime
+	r.drainTime = 0
+	return d
 }
 
 // sending reports whether a frame is the probe. If FLASH goes before the window is empty, the probe is dropped.
 func (r *delayMeter) sending(now step.Time, behind int) (probe bool) {
-	if !r.draining {
+	if !r.draining || now < r.probeAt {
 		return false
 	}
 	r.draining = false

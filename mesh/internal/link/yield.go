@@ -34,15 +34,24 @@ func (l *Link) LimitFiles(rateBps uint64) {
 }
 
 // PauseFilesForProbe pauses the files on all other slow links if l has just begun to drain its window.
-// They may share a radio with it, and its probe would take their queue for a longer path.
+// They may share a radio with it, and its probe would take their queue for a longer path. So the
+// probe also waits until that queue is gone.
 func (t *Table) PauseFilesForProbe(l *Link) {
-	end := l.limit.delay.takeDrainEnd()
-	if end == 0 || l.Fast() {
+	queue := l.limit.delay.takeDrainTime()
+	if queue == 0 || l.Fast() {
 		return
 	}
+	probeAt := t.env.Now.Add(queue)
 	for other := range t.All() {
-		if other != l && !other.Fast() && other.LeavesInFlight() {
-			other.yield.pauseEnd = max(other.yield.pauseEnd, end)
+		if other == l || other.Fast() && other.RateMeasured() {
+			continue
+		}
+		if other.LeavesInFlight() {
+			l.limit.delay.probeAt = probeAt
+			l.yield.pauseEnd = probeAt
+		}
+		if !other.limit.delay.draining {
+			other.yield.pauseEnd = max(other.yield.pauseEnd, probeAt.Add(queue/4)) // the probe goes first
 		}
 	}
 }
