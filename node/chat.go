@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/internal/admin/panel"
 	"outrider/node/internal/directory"
+	"outrider/node/internal/messaging/fieldreport"
 	"outrider/node/internal/messaging/pocket"
 	"outrider/node/internal/monitor"
 	"outrider/node/internal/timekeeper"
@@ -32,6 +33,7 @@ func (n *member) chatConfig() chat.Config {
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
 		Emergency:     pocket.Emergency,
+		HidePosition:  fieldreport.HidePosition,
 		ServesTAK:     func() bool { return n.bridge.Current() != nil },
 		KeyTime:       n.agent.KeyTime,
 		ArchiveKeeper: n.feed, ArchiveKeys: n.people, AllOverIP: func() bool { return monitor.AllOverIP(n.agent.Neighbours(), n.agent.Channels()) },

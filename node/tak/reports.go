@@ -15,15 +15,10 @@ import (
 func (b *Bridge) withSymbol(reader identity.UserID, m chat.Message) atak.Message {
 	out := b.viewOf(reader, m)
 	symbol := fieldreport.Event(m)
-	if symbol != nil && out.Caveat == "" && b.sharesMap(reader) && b.sharesMap(m.From.ID) {
+	if symbol != nil && out.Caveat == "" && b.barringGroup(reader) == "" && b.barringGroup(m.From.ID) == "" {
 		out.Symbol = symbol
 	}
 	return out
-}
-
-// sharesMap reports whether policies let a user exchange map objects with TAK clients.
-func (b *Bridge) sharesMap(user identity.UserID) bool {
-	return b.node.Policies == nil || b.barringGroup(user) == "" && b.node.Policies.Policy(user).Refuses(chat.Parcel{Type: chat.TypeItem}) == nil
 }
 
 // reportMark returns the mark that a connecting client gets for a text, if any.

@@ -52,6 +52,30 @@ func (ru *Rules) Withheld(r *history.Record) string {
 	return ru.forbiddingGroup(r.By(), p)
 }
 
+// Words returns the text of r as this user may read it, and whether a policy forbids deriving a map
+// symbol from it. All clients get their texts and symbols by this one decision.
+func (ru *Rules) Words(r *history.Record) (text string, unmapped bool) {
+	text = r.Words()
+	if text == "" {
+		return "", false
+	}
+	author := ru.User
+	if !r.Out {
+		author = r.By()
+	}
+	forbidden := func(t chat.Type) bool {
+		p := chat.Parcel{Type: t}
+		return ru.forbiddingGroup(ru.User, p) != "" || ru.forbiddingGroup(author, p) != ""
+	}
+	if !forbidden(chat.TypeItem) {
+		return text, false
+	}
+	if ru.Cfg.HidePosition != nil && forbidden(chat.TypeLocation) {
+		text = ru.Cfg.HidePosition(text)
+	}
+	return text, true
+}
+
 // readUntold reports whether a policy may have suppressed the read receipts for outgoing message r.
 func (ru *Rules) readUntold(r *history.Record) bool {
 	off := func(u identity.UserID) bool { return ru.Cfg.Policies.Policy(u).NoReadReceipts != "" }

@@ -51,7 +51,7 @@ func (f *finder) Forward(ctx context.Context, id chat.MessageID, to identity.Con
 		}
 		r.Type = original.Type
 		if original.Loc == nil {
-			r.Text = original.Words()
+			r.Text, _ = f.views.rules.Words(original)
 			return nil
 		}
 		// Send only the coordinates. With its fix (the time and source of the measurement), the

@@ -21,10 +21,11 @@ func (vw *views) baseView(r *history.Record) chat.Message {
 	r, lacksEdit := vw.hist.WithEditReceipts(r)
 	now, elapsed := vw.Cfg.Clock.Now(), vw.Elapsed()
 	m := chat.Message{
-		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Text: r.Words(), Precedence: r.Prec,
+		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Precedence: r.Prec,
 		Sent: sentOf(vw.stamps, r), Expires: now.Add(time.Duration(r.Ends-elapsed) * time.Second).Truncate(time.Second),
 		BurnAfter: time.Duration(r.Burn) * time.Second, State: vw.lifetimes.StateOf(r), Hops: r.Hops, Place: r.Order, Form: r.Form,
 	}
+	m.Text, m.Unmapped = vw.rules.Words(r)
 	m.From, m.To = vw.people.Person(vw.User), vw.people.Partner(r.To())
 	if !r.Out {
 		if r.Kind == identity.Direct {

@@ -193,6 +193,9 @@ type Message struct {
 	// Withheld is the group whose policy keeps the content from this user;
 	// File and Location are then nil.
 	Withheld string
+	// Unmapped: the policy of this user or of the author forbids map objects, so no symbol may
+	// be derived from Text.
+	Unmapped bool
 	// Fetched: every recipient has it on a phone or another client, not only on a node.
 	Fetched bool
 	// AwaitsFetch: the client that gets this received message should confirm that.

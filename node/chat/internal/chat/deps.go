@@ -403,6 +403,9 @@ type Config struct {
 	// Emergency returns the item that stands for a tracker's alarm, whose position may be nil.
 	// Without it, such alarms stay unopened.
 	Emergency func(number uint64, name string, l *Location, sent time.Time) (ItemDraft, error)
+	// HidePosition returns a text without any position that a node has copied into it from a map
+	// object. It is applied if the reader or the author may not share positions; nil: texts stay whole.
+	HidePosition func(text string) string
 	// CallAddress is where this node takes media, for the archive; may be nil.
 	CallAddress func() netip.AddrPort
 	// Restored is when the node's folder was put back from a copy; zero: never.
