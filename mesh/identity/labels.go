@@ -254,3 +254,7 @@ const (
 	LabelArchiveMark    Label = "archive-mark"    // SHA-256 prefix of a record without its number and chain
 	LabelArchiveJournal Label = "archive-journal" // SHA-256 that the first record of a journal stands on
 )
+
+// LabelOperateNode hashes a join link's ticket id into the ticket secret that grants the operation
+// of a node (offline/deeplink).
+const LabelOperateNode Label = "operate-node"

@@ -13,12 +13,6 @@ func (s State) MayErase(user identity.UserID) bool {
 	return s.grants(user, func(sw *Switches) bool { return sw.MayErase })
 }
 
-// MayOperate reports whether a user may operate their node from the web app. Membership counts
-// as for [State.MayErase].
-func (s State) MayOperate(user identity.UserID) bool {
-	return s.grants(user, func(sw *Switches) bool { return sw.MayOperate })
-}
-
 // grants reports whether a full admin has put the user into a group that has an option on.
 func (s State) grants(user identity.UserID, on func(*Switches) bool) bool {
 	return !s.Lost && slices.ContainsFunc(s.groupsOf(user), func(g *Group) bool {

@@ -76,6 +76,11 @@ type State struct {
 	// Released lists, sorted by id, the users whom only limited admins have taken out of a
 	// group. Such a removal does not admit them to the rooms of the group "default".
 	Released []identity.UserID
+	// Operators is the [OperatorList] in force, sorted by user.
+	Operators []Operator
+	// InvitedOperator is the user whose invitation granted the operation of this node, or zero.
+	// Judge leaves it to the node to set.
+	InvitedOperator identity.UserID
 }
 
 // Unknown stands for a group whose policy was lost. It is not a valid group name.
@@ -94,6 +99,9 @@ func Judge(versions []Version) State {
 		g, withdrawn := judgeGroup(list)
 		if name != Default {
 			st.Released = append(st.Released, g.released()...)
+		}
+		if name == OperatorList {
+			st.Operators = g.Operators
 		}
 		if withdrawn > 0 {
 			st.Withdrawn[name] = withdrawn
@@ -121,6 +129,7 @@ func judgeGroup(list []Version) (g Group, withdrawn uint64) {
 	}
 	g, withdrawn = inForce(list)
 	g.limitAudience(full)
+	g.Operators = mergeOperators(list)
 	for _, row := range Table {
 		if row.Privileged {
 			_ = row.Set(&g.Config, row.Value(full.Config)) // Read has checked that it can be set

@@ -18,6 +18,7 @@
 //	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
 //	9  reader key the user key that the archive user must have, 32 bytes; absent: any
 //	10 history    the edits that this version includes, see edit; absent: it replaces all lower numbers
+//	11 operators  only in the [OperatorList]: [user id, reach, number], ascending by user
 //
 // Unknown keys come from a newer release. They are skipped, the known options are still
 // enforced, and Config.Later is set so that the admin is warned.
@@ -88,6 +89,9 @@ type Config struct {
 	// KeepTracks is how long recipients of a member's live positions keep the track, in whole hours.
 	KeepTracks time.Duration
 
+	// Operators is the content of the [OperatorList], sorted by user. No security group has any.
+	Operators []Operator
+
 	// Later is set by Read if a newer release wrote keys that this one cannot enforce.
 	Later bool
 
@@ -106,10 +110,11 @@ type body struct {
 	Tracks     uint64         `cbor:"8,keyasint,omitempty"`
 	ReaderKey  []byte         `cbor:"9,keyasint,omitempty"`
 	History    []edit         `cbor:"10,keyasint,omitempty"`
+	Operators  []Operator     `cbor:"11,keyasint,omitempty"`
 }
 
 // knownKeys is the highest key of a body that this release knows.
-const knownKeys = 10
+const knownKeys = 11
 
 // Sign validates and encodes c, and signs it with the admin key.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -124,6 +129,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 	}
 	b := body{Switches: c.Switches.encode(), Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear, Tracks: uint64(c.KeepTracks / time.Hour)}
 	b.History = c.history
+	b.Operators = c.Operators
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
 	}
@@ -200,6 +206,7 @@ func (c *Config) readBody(raw []byte) error {
 	c.NetworkRooms = b.OfAll
 	c.Clear = b.Clear
 	c.history = b.History
+	c.Operators = b.Operators
 	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
 		return nil // only the release that wrote it knows its canonical form
@@ -249,7 +256,7 @@ func (c Config) check() error {
 			return fmt.Errorf("members out of order: %w", ErrMalformed)
 		}
 	}
-	if err := cmp.Or(c.checkSwitches(), c.checkHistory()); err != nil {
+	if err := cmp.Or(c.checkSwitches(), c.checkHistory(), c.checkOperators()); err != nil {
 		return err
 	}
 	if err := c.checkRooms(); err != nil || c.Pushed {

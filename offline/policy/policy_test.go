@@ -334,6 +334,7 @@ func FuzzRead(f *testing.F) {
 	pinned.Follow([]Version{version(f, FromMesh, adminB, group(2, Allowed, user(3)))}, adminA.Public().ID(), time.Unix(7, 0))
 	f.Add(sign(f, pinned, adminA).Raw())
 	f.Add(sign(f, Config{Group: Default, Sequence: 1, Pushed: true, NotBefore: epoch, Switches: Allowed}, adminA).Raw())
+	f.Add(decide(f, adminA, nil, 0, user(1), AnyNode).Signed.Raw())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := identity.ParseConfig(b)
 		if err != nil {
