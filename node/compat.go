@@ -140,10 +140,16 @@ func init() {
 type homeAdmin struct{ admin.Keys }
 
 func (a homeAdmin) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
-	link, err := a.Keys.InviteUser(ctx, admin.UserRequest(q))
-	return UserLink(link), err
+	l, err := a.Keys.InviteUser(ctx, adminRequest(q))
+	return UserLink{User: l.User, Name: l.Name, Frame: l.Frame, Password: l.Password, Expires: l.Expires, Addrs: l.Addrs}, err
+}
+
+func adminRequest(q UserRequest) admin.UserRequest {
+	return admin.UserRequest{
+		Name: q.Name, AdminPassword: q.AdminPassword, TTL: q.TTL, Addrs: q.Addrs, Guest: q.Guest, User: q.User, Generation: q.Generation, Roster: q.Roster,
+	}
 }
 
 func (a homeAdmin) HostUser(ctx context.Context, q UserRequest, password []byte) (identity.UserID, error) {
-	return a.Keys.HostUser(ctx, admin.UserRequest(q), password)
+	return a.Keys.HostUser(ctx, adminRequest(q), password)
 }

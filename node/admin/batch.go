@@ -25,7 +25,7 @@ func (o *Office) InviteMany(ctx context.Context, q wire.NewUsers) (wire.AddedUse
 func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers) (out wire.AddedUsers, err error) {
 	defer func() { err = Sorted(err) }()
 	defer k.Home.Act()()
-	m, q := k.Home.Network(), UserRequest{TTL: time.Duration(in.TTLS) * time.Second, Generation: 1}
+	m, q := k.Home.Network(), UserRequest{TTL: time.Duration(in.TTLS) * time.Second, Generation: 1, NoOperate: in.NoOperate}
 	if q.Addrs, err = linkAddrs(c, in.Addrs); err != nil {
 		return out, err
 	}
@@ -53,7 +53,7 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 		if err != nil {
 			return err
 		}
-		join, err := newTicket(m, a, q, valid)
+		join, err := newTicket(ctx, m, a, q, valid)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 		invited[i] = home.Invitee{User: q.User, Name: p.Name, Chain: join.Chain()}
 		out.Users[i] = wire.AddedUser{
 			UserID: q.User.String(), Name: p.Name, Link: deeplink.Link(frame), PageLink: new(pageLink(c, q.Addrs[0], frame)),
-			Password: &words, Expires: wire.At(join.Expiry), Addrs: q.Addrs,
+			Password: &words, Expires: wire.At(join.Expiry), Addrs: q.Addrs, Operates: join.GrantsOperation(),
 		}
 		return nil
 	})

@@ -18,6 +18,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/internal/httpapi/apierr"
+	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
@@ -37,6 +38,7 @@ type UserRequest struct {
 	TTL           time.Duration // the link's lifetime; 0 means 7 days
 	Addrs         []string      // for the link, best first; at most 3
 	Guest         bool
+	NoOperate     bool // the link does not grant the operation of the node that is set up with it
 
 	// User and Generation are set if the link gives an existing user new keys, after a
 	// forgotten password or a lost node.
@@ -55,6 +57,7 @@ type UserLink struct {
 	Password string // six words
 	Expires  time.Time
 	Addrs    []string
+	Operates bool // the user may operate the node that is set up with the link
 }
 
 // CanInvite returns an error if no user can be added from this data directory. Call it before
@@ -78,6 +81,7 @@ func (k Keys) AddUser(ctx context.Context, c config.Config, u NewUser, q UserReq
 	q.AdminPassword = u.AdminPassword
 	q.TTL = u.TTL
 	q.Addrs = u.Addrs
+	q.NoOperate = u.NoOperate
 	for _, r := range u.Roles {
 		if r != "guest" {
 			return AddedUser{}, fmt.Errorf("admin: add user: role %q is not known; known is guest: %w", r, chat.ErrInvalid)
@@ -96,7 +100,7 @@ func (k Keys) AddUser(ctx context.Context, c config.Config, u NewUser, q UserReq
 	if err != nil {
 		return AddedUser{}, Sorted(err)
 	}
-	out := AddedUser{User: l.User, Name: l.Name, Link: deeplink.Link(l.Frame), Password: l.Password, Expires: l.Expires, Addrs: l.Addrs}
+	out := AddedUser{User: l.User, Name: l.Name, Link: deeplink.Link(l.Frame), Password: l.Password, Expires: l.Expires, Addrs: l.Addrs, Operates: l.Operates}
 	out.PageLink = pageLink(c, l.Addrs[0], l.Frame)
 	return out, nil
 }
@@ -146,7 +150,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	if err != nil {
 		return UserLink{}, err
 	}
-	join, err := newTicket(m, a, q, valid)
+	join, err := newTicket(ctx, m, a, q, valid)
 	if err != nil {
 		return UserLink{}, err
 	}
@@ -157,7 +161,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	if err := k.Home.Invited(a.Key, q.User, q.Name, join.Chain()); err != nil {
 		return UserLink{}, err
 	}
-	return UserLink{User: q.User, Name: q.Name, Frame: frame, Password: words, Expires: join.Expiry, Addrs: q.Addrs}, nil
+	return UserLink{User: q.User, Name: q.Name, Frame: frame, Password: words, Expires: join.Expiry, Addrs: q.Addrs, Operates: join.GrantsOperation()}, nil
 }
 
 // sealTicket encrypts a join link's content under a generated password, and returns the
@@ -200,8 +204,9 @@ func checkInvite(m *home.Membership, q UserRequest) (time.Duration, error) {
 }
 
 // newTicket returns the content of a join link. The link's delegate key may certify one node
-// and one key of the invited user.
-func newTicket(m *home.Membership, a home.Signer, q UserRequest, valid validity) (deeplink.Join, error) {
+// and one key of the invited user. Unless q or an admin token rules that out, the link asks for
+// the operation of that node, which [deeplink.Join.GrantsOperation] judges.
+func newTicket(ctx context.Context, m *home.Membership, a home.Signer, q UserRequest, valid validity) (deeplink.Join, error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
 		return deeplink.Join{}, err
@@ -224,6 +229,9 @@ func newTicket(m *home.Membership, a home.Signer, q UserRequest, valid validity)
 	}
 	_, err = rand.Read(j.TicketID[:])
 	_, err2 := rand.Read(j.TicketSecret[:])
+	if !q.NoOperate && !warden.ByToken(ctx) {
+		j.GrantOperation()
+	}
 	return j, errors.Join(err, err2)
 }
 

@@ -138,6 +138,8 @@ func (c Council) describeDecision(item roster.Item) wire.Decision {
 		d.Kind = "links"
 	case item.Kind == roster.KindNode:
 		d.Kind = "nodes"
+	case item.Kind == roster.KindConfig && item.Config.Scope == policy.OperatorList:
+		d = wire.Decision{Kind: "operators", ID: item.Config.Scope, Name: "the list"}
 	case item.Kind == roster.KindConfig:
 		d = wire.Decision{Kind: "groups", ID: item.Config.Scope, Name: item.Config.Scope}
 	case item.Kind == roster.KindRevocation:

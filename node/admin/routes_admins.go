@@ -55,7 +55,7 @@ func AdminRoutes(a Admins) (t httpd.Table) {
 		Summary: "Remove an admin", Request: wire.AdminRemoval{}, Response: wire.RemovedAdmin{},
 		Text: "Takes `who`, `words`, `keep_node`, `without`, `dry_run` and `admin_password`. Returns `admin`, `generation`, and " +
 			"that admin's decisions as `kept` and `dropped`. Each has `id`, `name` and a `kind`: `users`, `nodes`, `links`, " +
-			"`groups` or `revocations`. `without` has up to 256 names, ids or kinds to drop. `dry_run` needs neither `words` " +
+			"`groups`, `operators` or `revocations`. `without` has up to 256 names, ids or kinds to drop. `dry_run` needs neither `words` " +
 			"nor the password.",
 	})
 	t.Handle("POST /v1/network/sheet", httpd.Admins, httpd.Posted(a.Sheet)).Describe(httpd.Doc{
@@ -68,9 +68,9 @@ func AdminRoutes(a Admins) (t httpd.Table) {
 	})
 	t.Handle("POST /v1/network/teams", httpd.Admins, httpd.Posted(a.InviteTeam)).Describe(httpd.Doc{
 		Summary: "Create a team's join link", Request: wire.NewTeam{}, Response: wire.TeamLink{},
-		Text: "Takes `name`, `uses` or `names`, `ttl_s`, `guest`, `addrs` and `admin_password`. The link has a ticket for each " +
+		Text: "Takes `name`, `uses` or `names`, `ttl_s`, `guest`, `no_operate`, `addrs` and `admin_password`. The link has a ticket for each " +
 			"of 1 to 100 people: `uses` people called `name`-1 and so on, or `names` of up to 24 bytes. Returns `link`, " +
-			"`password`, `expires`, `names` and `addrs`. `outrider join --as NAME` uses one person's ticket.",
+			"`password`, `expires`, `names`, `addrs` and `operates`. `outrider join --as NAME` uses one person's ticket.",
 	})
 	return t
 }

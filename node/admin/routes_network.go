@@ -40,6 +40,7 @@ type NewUser struct {
 	Roles         []string
 	Here          bool
 	Again         bool // issue a link that gives an existing user new keys
+	NoOperate     bool // the link does not grant the operation of the node that is set up with it
 	Password      []byte
 	AdminPassword []byte
 	Addrs         []string // addresses for the link, best first; if empty, the node's own are used
@@ -54,6 +55,7 @@ type AddedUser struct {
 	Password string // the link's password; send it by another channel than the link
 	Expires  time.Time
 	Addrs    []string // reachable addresses inside the link
+	Operates bool     // the user may operate the node that is set up with the link
 }
 
 // NewJoin is a request to apply a join link. The link's user gets keys on this node, encrypted
@@ -92,6 +94,8 @@ func NetworkRoutes(p Provision) (t httpd.Table) {
 			"by default 604,800 (7 days), rounded up to a whole minute. `addrs` has at most 3 addresses for the link, best " +
 			"first, by default the node's own. Unspecified and multicast addresses are refused, and loopback is for trials on " +
 			"one machine.\n\n" +
+			"`operates` says that the user may operate the node that is set up with the link. A full admin's link grants that, " +
+			"unless it is for a guest, is issued with a token, or the request has `no_operate`.\n\n" +
 			"With `again`, the link is for an existing user, by name or id, and replaces that user's unused link. It gives " +
 			"the user new keys after a forgotten password, a lost node or a lost link. Contacts see `key_changed`.",
 	})
@@ -133,7 +137,7 @@ func (n networkRoutes) addUser(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	u := NewUser{
 		Name: in.Name, Roles: in.Roles, Here: in.Here, Again: in.Again, Password: []byte(in.Password),
-		AdminPassword: []byte(in.AdminPassword), Addrs: in.Addrs,
+		AdminPassword: []byte(in.AdminPassword), Addrs: in.Addrs, NoOperate: in.NoOperate,
 	}
 	if in.TTLS != nil {
 		if *in.TTLS < int64(MinLinkTTL/time.Second) || *in.TTLS > int64(MaxLinkTTL/time.Second) {
@@ -174,6 +178,7 @@ func addedView(a AddedUser) wire.AddedUser {
 	}
 	if a.Link != "" {
 		out.Link = a.Link
+		out.Operates = a.Operates
 		out.PageLink = &a.PageLink
 		out.Password = &a.Password
 		out.Expires = wire.At(a.Expires)
@@ -230,7 +235,7 @@ func BatchRoutes(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, e
 		return err
 	}).Describe(httpd.Doc{
 		Summary: "Invite several users", Request: wire.NewUsers{}, Response: wire.AddedUsers{}, Status: 201,
-		Text: "Takes `people` (each with `name` and `guest`), `ttl_s`, `addrs` and `admin_password`. Issues join links for all " +
+		Text: "Takes `people` (each with `name` and `guest`), `ttl_s`, `addrs`, `no_operate` and `admin_password`. Issues join links for all " +
 			"of up to 100 new users, or for none. Returns `names` and `users`, each as from `POST /v1/network/users`.",
 	})
 	return t

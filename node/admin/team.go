@@ -31,7 +31,7 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 		return out, err
 	}
 	m := c.Home.Network()
-	request := UserRequest{Name: out.Names[0], TTL: time.Duration(min(max(q.TTLS, -1), 1<<32)) * time.Second, Addrs: out.Addrs, Guest: q.Guest, Generation: 1}
+	request := UserRequest{Name: out.Names[0], TTL: time.Duration(min(max(q.TTLS, -1), 1<<32)) * time.Second, Addrs: out.Addrs, Guest: q.Guest, NoOperate: q.NoOperate, Generation: 1}
 	ttl, err := checkInvite(m, request)
 	if err != nil {
 		return out, err
@@ -48,7 +48,7 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	joins := make([]deeplink.Join, len(out.Names))
 	for i, name := range out.Names {
 		request.User = newUserID()
-		if joins[i], err = newTicket(m, a, request, valid); err != nil {
+		if joins[i], err = newTicket(ctx, m, a, request, valid); err != nil {
 			return out, err
 		}
 		joins[i].User = name
@@ -67,6 +67,7 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 		}
 	}
 	out.Link, out.Expires = deeplink.Link(frame), wire.At(joins[0].Expiry)
+	out.Operates = joins[0].GrantsOperation()
 	return out, nil
 }
 

@@ -155,7 +155,7 @@ func closeStorage(dir string) error {
 var (
 	ownNames = []string{
 		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", "lockouts", guardLock, "outrider.toml", "outrider.sock",
-		"activity", "archivers", "drive-keys", "radios", "silence", "policy-history", layout.Encrypted, layout.Encrypting, layout.Unlock,
+		"activity", "archivers", "drive-keys", "radios", "silence", "policy-history", operatorFile, layout.Encrypted, layout.Encrypting, layout.Unlock,
 	}
 	ownPrefixes = []string{"replaced-", "restore.part-", "backup.part-", ".upload-", "doctor-"}
 )

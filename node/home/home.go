@@ -86,6 +86,8 @@ type Home struct {
 	mu    sync.Mutex // guards the state and its file; never held while a key is derived
 	state state
 
+	operator identity.UserID // see InvitedOperator; mu guards it
+
 	// pendingNames holds the names of users added since the directory was opened, until the
 	// roster (the network's list of members) knows them; see FreeName. The mutex ops guards it.
 	pendingNames map[identity.UserID]string
@@ -262,6 +264,7 @@ func (h *Home) load() error {
 		return fmt.Errorf("home: read state: %v", err)
 	}
 	h.key = identity.PrivateKeyFromSeed(h.state.NodeSeed)
+	h.loadOperator()
 	return nil
 }
 

@@ -93,6 +93,9 @@ func (h *Home) enterNetwork(j deeplink.Join, unverifiedJoin *Unverified) error {
 	if err != nil {
 		return err
 	}
+	if err := h.saveOperator(j); err != nil {
+		return err
+	}
 	h.state.Network = &Membership{
 		ID: j.Network, Name: j.Name, Secrets: []Secret{{Generation: j.Secret.Generation, Secret: j.Secret.Secret}}, Chain: chain.Marshal(), Seeds: j.Addrs, Unverified: unverifiedJoin,
 	}

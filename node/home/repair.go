@@ -24,7 +24,7 @@ type Files map[string]func([]byte) error
 // redundantFiles returns this package's redundant files in dir, together with otherFiles, which
 // are those of other packages.
 func redundantFiles(dir string, otherFiles Files) Files {
-	files := Files{"state": checkState, filepath.Join("admin", "keys"): kdf.Check}
+	files := Files{"state": checkState, operatorFile: checkOperator, filepath.Join("admin", "keys"): kdf.Check}
 	maps.Copy(files, otherFiles)
 	users, _ := filepath.Glob(filepath.Join(dir, "users", "*"))
 	for _, user := range users {

@@ -42,7 +42,7 @@ type Join struct {
 	Delegate     identity.Certificate   // what the ticket allows
 	DelegateSeed [32]byte               // its private key, for one use
 	TicketID     [16]byte               // names the ticket to its issuer
-	TicketSecret [32]byte               // random; nobody reads it, and version 0.1.0-dev.e654c43 refuses a link without it
+	TicketSecret [32]byte               // random, or set by GrantOperation
 	Secret       identity.NetworkSecret // one generation
 	Addrs        []string               // host:port, best first, at most 3
 	Policy       uint32                 // version of the policy to ask for

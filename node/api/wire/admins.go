@@ -46,7 +46,7 @@ type RemovedAdmin struct {
 
 // A Decision is something that an admin has signed.
 type Decision struct {
-	Kind string `json:"kind"` // users, nodes, links, groups or revocations
+	Kind string `json:"kind"` // users, nodes, links, groups, operators or revocations
 	ID   string `json:"id"`
 	Name string `json:"name,omitempty"`
 }
@@ -64,6 +64,7 @@ type NewTeam struct {
 	Names         []string `json:"names,omitempty"` // their names, in place of Uses
 	TTLS          int64    `json:"ttl_s,omitempty"`
 	Guest         bool     `json:"guest,omitempty"`
+	NoOperate     bool     `json:"no_operate,omitempty"` // as in NewUser
 	Addrs         []string `json:"addrs,omitempty"`
 	AdminPassword string   `json:"admin_password"`
 }
@@ -75,4 +76,5 @@ type TeamLink struct {
 	Expires  Time     `json:"expires"`
 	Names    []string `json:"names"`
 	Addrs    []string `json:"addrs"`
+	Operates bool     `json:"operates,omitempty"` // as in AddedUser
 }

@@ -8,6 +8,7 @@ type NewUsers struct {
 	People        []Invitee `json:"people"`
 	TTLS          int64     `json:"ttl_s,omitempty"` // of the join links
 	Addrs         []string  `json:"addrs,omitempty"`
+	NoOperate     bool      `json:"no_operate,omitempty"` // as in NewUser
 	AdminPassword string    `json:"admin_password,omitempty"`
 }
 

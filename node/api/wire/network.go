@@ -20,7 +20,8 @@ type NewUser struct {
 	Password string   `json:"password,omitempty"`
 
 	AdminPassword string   `json:"admin_password,omitempty"`
-	Addrs         []string `json:"addrs,omitempty"` // node addresses to put in the link, best first; default: this node's
+	Addrs         []string `json:"addrs,omitempty"`      // node addresses to put in the link, best first; default: this node's
+	NoOperate     bool     `json:"no_operate,omitempty"` // the link does not grant the operation of the node that is set up with it
 }
 
 // An AddedUser is the response of POST /v1/network/users.
@@ -32,6 +33,7 @@ type AddedUser struct {
 	PageLink *string  `json:"page_link,omitempty"` // empty when the address fits no URL
 	Password *string  `json:"password,omitempty"`  // of the link
 	UserID   string   `json:"user_id,omitempty"`   // once the user has keys
+	Operates bool     `json:"operates,omitempty"`  // the user may operate the node that is set up with the link
 }
 
 // A Join is the body of POST /v1/network/join.

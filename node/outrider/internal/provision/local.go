@@ -78,7 +78,7 @@ func (local) AddUser(ctx context.Context, dir string, u wire.NewUser) (inv Invit
 			return err
 		}
 		q := api.NewUser{
-			Name: u.Name, Roles: u.Roles, Here: u.Here, Again: u.Again,
+			Name: u.Name, Roles: u.Roles, Here: u.Here, Again: u.Again, NoOperate: u.NoOperate,
 			Password: []byte(u.Password), AdminPassword: []byte(u.AdminPassword), Addrs: u.Addrs,
 		}
 		if u.TTLS != nil {
@@ -88,7 +88,7 @@ func (local) AddUser(ctx context.Context, dir string, u wire.NewUser) (inv Invit
 		if err != nil {
 			return err
 		}
-		inv = Invitation{Name: a.Name, Link: a.Link, PageLink: a.PageLink, Password: a.Password, Expires: a.Expires, Addrs: a.Addrs}
+		inv = Invitation{Name: a.Name, Link: a.Link, PageLink: a.PageLink, Password: a.Password, Expires: a.Expires, Addrs: a.Addrs, Operates: a.Operates}
 		if !a.User.IsZero() {
 			inv.User = a.User.String()
 		}

@@ -60,6 +60,7 @@ type Invitation struct {
 	Password string    `json:"password,omitempty"` // of the link
 	Expires  time.Time `json:"expires,omitzero"`
 	Addrs    []string  `json:"addrs,omitempty"`
+	Operates bool      `json:"operates,omitempty"` // the user may operate the node that is set up with the link
 }
 
 type Joined struct {

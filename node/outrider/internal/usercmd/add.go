@@ -20,6 +20,7 @@ import (
 // userAddFlags are the flags of user add.
 type userAddFlags struct {
 	here, guest, noQR, again bool
+	noOperate                bool
 	ttl                      string
 	addrs                    []string
 	adminFile, passwordFile  string
@@ -55,6 +56,7 @@ node, run "outrider user code NAME --link FILE".`,
 	fl.BoolVar(&f.here, "here", false, "create the user on this node, without a join link")
 	fl.StringVar(&f.ttl, "ttl", "7d", "how long the join link is valid, 1m to 30d")
 	fl.BoolVar(&f.guest, "guest", false, "add a guest, who expires after --ttl (at most 7 days)")
+	noOperateFlag(c, &f.noOperate)
 	fl.BoolVar(&f.noQR, "no-qr", false, "do not draw the link as a QR code (none is drawn unless the output is a terminal)")
 	fl.StringSliceVar(&f.addrs, "address", nil, "address of this node to put into the link, best first; at most 3 (default: the node's own)")
 	cli.PasswordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
@@ -62,8 +64,12 @@ node, run "outrider user code NAME --link FILE".`,
 	return c
 }
 
+func noOperateFlag(c *cobra.Command, value *bool) {
+	c.Flags().BoolVar(value, "no-operate", false, "do not let the user operate the node that is set up with the link")
+}
+
 func addUser(ctx context.Context, a *cli.App, name string, f userAddFlags) error {
-	u := wire.NewUser{Name: name, Here: f.here, Again: f.again, Addrs: f.addrs}
+	u := wire.NewUser{Name: name, Here: f.here, Again: f.again, Addrs: f.addrs, NoOperate: f.noOperate}
 	if f.guest {
 		u.Roles = []string{"guest"}
 	}
@@ -134,7 +140,7 @@ func issueUser(ctx context.Context, a *cli.App, dir string, u wire.NewUser) (inv
 	if _, err = c.Call(ctx, http.MethodPost, "/v1/network/users", u, &added); err != nil {
 		return inv, "", err
 	}
-	inv = provision.Invitation{User: added.UserID, Name: added.Name, Link: added.Link, Expires: added.Expires.Time, Addrs: added.Addrs}
+	inv = provision.Invitation{User: added.UserID, Name: added.Name, Link: added.Link, Expires: added.Expires.Time, Addrs: added.Addrs, Operates: added.Operates}
 	if added.Link != "" && added.PageLink != nil && added.Password != nil {
 		inv.PageLink, inv.Password = *added.PageLink, *added.Password
 	}
@@ -154,6 +160,9 @@ func showInvitation(a *cli.App, inv provision.Invitation, next string, qr bool) 
 	a.Printf("password   %s\n", cli.Clean(inv.Password))
 	a.Printf("expires    %s\n", cli.When(inv.Expires))
 	a.Printf("addresses  %s\n", cli.Clean(strings.Join(inv.Addrs, " ")))
+	if inv.Operates {
+		a.Printf("operates   the node that is set up with it\n")
+	}
 	if onlyLoopback(inv.Addrs) {
 		a.Printf("note: this link can be used on this machine only; --address names another address\n")
 	}

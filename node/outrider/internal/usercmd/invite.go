@@ -28,7 +28,7 @@ type inviter struct {
 	a                   *cli.App
 	out, ttl, adminFile string
 	addrs               []string
-	dryRun              bool
+	dryRun, noOperate   bool
 
 	adminPassword string        // set once it has been entered
 	list          invite.List   // the parsed spreadsheet
@@ -67,6 +67,7 @@ the command after an interruption or with more names: nobody gets a second link.
 	fl.StringVar(&v.out, "out", "sheets.html", "file for the invitations; new ones are appended")
 	fl.StringVar(&v.ttl, "ttl", "7d", "how long the join links are valid, 1m to 30d; guests expire then")
 	fl.StringSliceVar(&v.addrs, "address", nil, "address of this node to put into the links, best first; at most 3 (default: the node's own)")
+	noOperateFlag(c, &v.noOperate)
 	fl.BoolVar(&v.dryRun, "dry-run", false, "show who would get a link and who has joined, and change nothing")
 	cli.PasswordFlag(c, &v.adminFile, "admin-password-file", "the admin password")
 	return c
@@ -246,7 +247,7 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 			if ctx.Err() != nil {
 				return &cli.Failure{Exit: cli.ExitFailed, Code: "interrupted", Message: "interrupted", Hint: "repeat the command to continue"}
 			}
-			q := wire.NewUsers{Addrs: v.addrs, TTLS: int64(ttl / time.Second), AdminPassword: v.adminPassword}
+			q := wire.NewUsers{Addrs: v.addrs, TTLS: int64(ttl / time.Second), NoOperate: v.noOperate, AdminPassword: v.adminPassword}
 			for _, p := range batch {
 				q.People = append(q.People, wire.Invitee{Name: p.Name, Guest: p.Guest})
 			}

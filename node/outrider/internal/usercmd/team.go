@@ -60,6 +60,7 @@ share it as a file, or print invitations with "outrider user invite".`,
 	fl.StringVar(&ttl, "ttl", "7d", "how long the join link is valid, 1m to 30d")
 	fl.BoolVar(&q.Guest, "guest", false, "add guests, who expire after --ttl (at most 7 days)")
 	fl.StringSliceVar(&q.Addrs, "address", nil, "address of this node to put into the link, best first; at most 3 (default: the node's own)")
+	noOperateFlag(c, &q.NoOperate)
 	c.MarkFlagsOneRequired("uses", "names")
 	cli.PasswordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
