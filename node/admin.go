@@ -38,6 +38,7 @@ func (n *member) adminDeps() admin.Deps {
 func (n *member) policies() rules.Service {
 	return rules.Service{Deps: rules.Deps{
 		Home: n.home, Rules: n.rules, Roster: n.roster, Clock: n.clock, Links: clocks.Set{Clock: n.clock.Clock}, Settings: n.cfg, Published: n.control.PublishSoon,
+		Reported: func(id identity.NodeID) (string, identity.UserID, bool) { return n.fleet.InvitedOperator(id) },
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
 			return n.admin.KeyFor(ctx, password, identity.RoleConfig)
 		},

@@ -64,3 +64,55 @@ func TestARuleForAllGroups(t *testing.T) {
 	token.wants(t, "not_allowed", "POST /v1/configs", wire.NewConfig{Group: "alpha", Push: true, Add: []string{aliceName}, AdminPassword: "session"})
 	token.wants(t, "", "POST /v1/configs", wire.NewConfig{AllGroups: true, Push: true, Settings: options{"video": "off"}, AdminPassword: "session"})
 }
+
+func TestOneConfigLinkForAllGroups(t *testing.T) {
+	t.Parallel()
+	b := newBotNode(t)
+	admin := logInAs(t, b.server, persona{kind: httpd.Operator})
+	issue := func(group string, settings map[string]string) {
+		t.Helper()
+		admin.must(t, "POST /v1/configs", wire.NewConfig{Group: group, Settings: settings, Push: true, AdminPassword: adminPassword}, nil)
+	}
+	await := func(want map[string]string) {
+		t.Helper()
+		wait.Until(t, "each group's largest file", func() bool {
+			var p wire.Policy
+			admin.must(t, "GET /v1/policy", nil, &p)
+			got := map[string]string{}
+			for _, c := range p.Configs {
+				got[c.Group] = c.Settings["max-file"]
+			}
+			return maps.Equal(got, want)
+		})
+	}
+	makeLink := func(settings map[string]string) (link wire.ConfigLink) {
+		t.Helper()
+		q := wire.NewConfigLink{Kind: wire.LinkPolicy, Policy: &wire.NewConfig{AllGroups: true, Settings: settings}, AdminPassword: adminPassword}
+		admin.must(t, "POST /v1/admin/links", q, &link)
+		return link
+	}
+	issue("alpha", nil)
+	issue("bravo", map[string]string{"max-file": "2MB"})
+	await(map[string]string{"alpha": "", "bravo": "2MB"})
+
+	link := makeLink(map[string]string{"location": "off", "max-file": "1MB"})
+	var opened wire.OpenedLink
+	admin.must(t, "POST /v1/config-links/read", wire.GivenConfig{Link: link.Link}, &opened)
+	want := []wire.LinkChange{
+		{Field: "max-file", From: "off", To: "1MB", Group: "default"}, {Field: "location", From: "on", To: "off"},
+		{Field: "max-file", From: "off", To: "1MB", Group: "alpha"}, {Field: "max-file", From: "2MB", To: "1MB", Group: "bravo"},
+	}
+	if opened.Name != wire.LinkAllGroups || !slices.Equal(opened.Changes, want) {
+		t.Errorf("got %q with %+v, want %q with %+v", opened.Name, opened.Changes, wire.LinkAllGroups, want)
+	}
+
+	// A group that has changed since keeps its newer version, and the link still reaches the others.
+	issue("bravo", map[string]string{"max-file": "3MB"})
+	await(map[string]string{"alpha": "", "bravo": "3MB"})
+	admin.must(t, "POST /v1/config-links/apply", wire.GivenConfig{Link: link.Link}, nil)
+	await(map[string]string{"default": "1MB", "alpha": "1MB", "bravo": "3MB"})
+
+	admin.must(t, "POST /v1/config-links/apply", wire.GivenConfig{Link: makeLink(map[string]string{"max-file": "4MB"}).Link}, nil)
+	await(map[string]string{"default": "4MB", "alpha": "4MB", "bravo": "4MB"})
+	admin.wants(t, "link_superseded", "POST /v1/config-links/read", wire.GivenConfig{Link: link.Link})
+}

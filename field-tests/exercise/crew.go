@@ -57,13 +57,12 @@ func (c *crew) found() error {
 	if err := errors.Join(c.field.Tune(Radio{}, func(int, int) bool { return true }), first.start(c.ctx)); err != nil {
 		return err
 	}
-	for _, policy := range []object{
-		{"group": "default", "push": true, "settings": object{"hardened": "on"}, "network_rooms": []string{"All hands"}},
-		{"group": "node-operators", "push": true, "settings": object{"may-operate": "on"}, "members": []string{first.name}},
-	} {
-		if err := c.administer("configs", policy, nil); err != nil {
-			return err
-		}
+	everybody := object{"group": "default", "push": true, "settings": object{"hardened": "on"}, "network_rooms": []string{"All hands"}}
+	if err := c.administer("configs", everybody, nil); err != nil {
+		return err
+	}
+	if err := c.administer("network/operators", object{"names": []string{first.name}, "operates": "any"}, nil); err != nil {
+		return err
 	}
 	for _, m := range c.unit()[1:] {
 		if err := c.enrol(m); err != nil {

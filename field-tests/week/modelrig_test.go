@@ -123,14 +123,14 @@ func (r modelRig) signFirstPolicies(u *unit) {
 	r.must(err)
 	policies, closeStore, err := node.OfflineConfigs(h, settings(), slog.New(slog.DiscardHandler))
 	r.must(err)
-	for _, q := range []rules.NewConfig{
-		{Group: policy.Default, Settings: map[string]string{"hardened": policy.On, "visits": policy.On}, NetworkRooms: []string{allHands}},
-		{Group: "node-operators", Members: []string{u.users[0].String()}, Settings: map[string]string{"may-operate": policy.On}},
-	} {
-		q.Push, q.AdminPassword = true, []byte(adminPassword)
-		_, err := policies.IssueConfig(r.t.Context(), q)
-		r.must(err)
-	}
+	_, err = policies.IssueConfig(r.t.Context(), rules.NewConfig{
+		Group: policy.Default, Settings: map[string]string{"hardened": policy.On, "visits": policy.On}, NetworkRooms: []string{allHands},
+		Push: true, AdminPassword: []byte(adminPassword),
+	})
+	r.must(err)
+	founder := wire.OperatorChange{Names: []string{u.users[0].String()}, Operates: wire.OperatesAny, AdminPassword: adminPassword}
+	_, err = policies.(rules.Service).ChangeOperators(r.t.Context(), founder)
+	r.must(err)
 	r.must(errors.Join(closeStore(), h.Close()))
 	r.allowCopies(filepath.Join(u.dir, names[0]))
 }

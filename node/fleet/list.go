@@ -43,6 +43,19 @@ func (lg *ledger) nameOf(id identity.NodeID) (name string, named bool) {
 	return name, true
 }
 
+// InvitedOperator returns a node's name and, if the node has sent a report, the user whose
+// invitation granted its operation.
+func (lg *ledger) InvitedOperator(id identity.NodeID) (name string, user identity.UserID, reported bool) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	name, _ = lg.nameOf(id)
+	if id == lg.env.self {
+		return name, lg.env.Home.InvitedOperator(), true
+	}
+	report, reported := lg.reports[id]
+	return name, report.Operator, reported
+}
+
 // List returns what is known of all nodes. It sends nothing.
 func (m *Manager) List(ctx context.Context) wire.Nodes {
 	s, _ := boot.Load(m.env.Home.Place())

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"outrider/node/fleet/note"
-	"outrider/offline/roster"
 )
 
 const (
@@ -35,15 +34,24 @@ func hasReceipts(list, some string) bool {
 	return true
 }
 
-// Holds reports whether this node has the policy or revocation that an order asks about, or a
-// later one of the same admin.
+// Holds reports whether this node has the policies or the revocation that an order asks about, or
+// later ones of the same admin.
 func (lg *ledger) Holds(o note.Order) bool {
 	if o.Kind == note.ConfirmRevocation {
 		return lg.env.Roster.RevokedBy(o.Signer.Key) >= o.Sequence
 	}
-	return slices.ContainsFunc(lg.env.Roster.Configs(), func(c roster.ConfigObject) bool {
-		return c.Config.Scope == o.Name && c.Config.Issuer == o.Signer.Key.ID() && c.Config.Sequence >= o.Sequence
-	})
+	held := map[string]uint64{}
+	for _, c := range lg.env.Roster.Configs() {
+		if c.Config.Issuer == o.Signer.Key.ID() {
+			held[c.Config.Scope] = max(held[c.Config.Scope], c.Config.Sequence)
+		}
+	}
+	for group, sequence := range o.Others {
+		if held[group] < sequence {
+			return false
+		}
+	}
+	return held[o.Name] >= o.Sequence
 }
 
 // forgotten reports whether newer requests for confirmation have displaced o. Without this

@@ -184,7 +184,7 @@ func (rp *reporter) build(ctx context.Context, current news, s boot.State, maxAg
 		Version: rp.env.Version, Arch: runtime.GOARCH, Name: current.Name, Settings: current.Settings, Update: current.Update, Receipts: current.Receipts,
 		UptimeS: uint32(h.UptimeS), FreeMB: uint32(min(h.Store.FreeBytes/1e6, math.MaxUint32)), ClockSource: h.Clock.Source,
 		StorePercent: uint8(min(100, 100*h.Store.Bytes/max(1, h.Store.LimitBytes))), Pushed: map[string]string{},
-		AppliesDeltas: true, NeedsWhole: current.NeedsWhole,
+		AppliesDeltas: true, NeedsWhole: current.NeedsWhole, Operator: rp.env.Home.InvitedOperator(),
 	}
 	r.Power, r.Battery = power("/sys")
 	r.Neighbours = packNeighbours(rp.env.Heard(ctx), rp.env.Clock.Now())

@@ -9,6 +9,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/home"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/offline/policy"
 )
@@ -47,6 +48,7 @@ func (d Service) issueForAll(ctx context.Context, in wire.NewConfig) (out Issued
 	if err != nil {
 		return out, err
 	}
+	drafts = slices.DeleteFunc(drafts, func(next draft) bool { return next.config.Group != policy.Default && d.isSent(next) })
 	var configs []policy.Config
 	var groups []string
 	for _, next := range drafts {
@@ -62,8 +64,12 @@ func (d Service) issueForAll(ctx context.Context, in wire.NewConfig) (out Issued
 	if err != nil || in.DryRun {
 		return out, err
 	}
+	admin, err := d.Admin(ctx, []byte(in.AdminPassword)) // once, because a code of the second factor is valid only once
+	if err != nil {
+		return out, err
+	}
 	out.Seen, out.Live = out.Sequence, true
-	return out, d.pushAll(ctx, drafts, []byte(in.AdminPassword))
+	return out, d.pushAll(drafts, admin)
 }
 
 // checkForAll refuses a request with any field or option that is meant for one group.
@@ -83,7 +89,7 @@ func checkForAll(in wire.NewConfig) error {
 	return nil
 }
 
-// draftForAll returns the next version of "default", and then of each group that needs one.
+// draftForAll returns the next version of "default", and then of each group that can have one of the options.
 func (d Service) draftForAll(settings map[string]string) (drafts []draft, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
@@ -99,7 +105,7 @@ func (d Service) draftForAll(settings map[string]string) (drafts []draft, err er
 		if err != nil {
 			return nil, err
 		}
-		if group == policy.Default || len(next.request.Settings) > 0 && !d.isSent(next) {
+		if group == policy.Default || len(next.request.Settings) > 0 {
 			drafts = append(drafts, next)
 		}
 	}
@@ -114,22 +120,26 @@ func (d Service) isSent(next draft) bool {
 	return inForce && base.Pushed && maps.Equal(base.Values(), next.config.Values())
 }
 
-// pushAll opens the admin key once, because a code of the second factor is valid only once.
-func (d Service) pushAll(ctx context.Context, drafts []draft, password []byte) error {
-	admin, err := d.Admin(ctx, password)
-	if err != nil {
-		return err
-	}
-	signed := make([]identity.SignedConfig, len(drafts))
+func (d Service) signAll(drafts []draft, admin home.Signer) (signed []identity.SignedConfig, err error) {
+	signed = make([]identity.SignedConfig, len(drafts))
 	for i, next := range drafts {
 		signed[i], err = d.sign(next.config, next.from, next.request, admin)
 		if err != nil {
-			return err
+			return nil, err
 		}
+	}
+	return signed, nil
+}
+
+// pushAll signs all drafts, and then sends them in their order.
+func (d Service) pushAll(drafts []draft, admin home.Signer) error {
+	signed, err := d.signAll(drafts, admin)
+	if err != nil {
+		return err
 	}
 	for i, version := range signed {
 		if err := d.push(version); err != nil {
-			return fmt.Errorf("rules: only %d of %d groups were changed; repeat the change: %w", i, len(signed), err)
+			return fmt.Errorf("rules: only %d of %d policies were sent; repeat the change: %w", i, len(signed), err)
 		}
 	}
 	return nil

@@ -99,6 +99,9 @@ func (d Service) amendMembers(c *policy.Config, add, remove []string) error {
 
 // stateWith returns st with c in force for its group, as if a full admin had signed c.
 func stateWith(st policy.State, c policy.Config) policy.State {
+	if c.Operators != nil {
+		st.Operators = c.Operators
+	}
 	if c.Withdrawn {
 		return stateWithGroup(st, c.Group)
 	}

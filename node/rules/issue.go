@@ -238,6 +238,9 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 	if q.Withdraw && !known {
 		return c, from, fmt.Errorf("rules: issue policy: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
 	}
+	if !known && q.Group == policy.OperatorList {
+		return c, from, &chat.Plain{Text: "that name is reserved; outrider node operator changes the operators", Is: chat.ErrInvalid}
+	}
 	if !known && len(d.groups(issued)) >= policy.MaxGroups {
 		return c, from, fmt.Errorf("rules: issue policy: a network has at most %d security groups: %w", policy.MaxGroups, chat.ErrInvalid)
 	}
@@ -428,6 +431,7 @@ func (d Service) Issued(context.Context) (out []IssuedConfig, err error) {
 	for _, v := range d.versionsOfOtherAdmins(f) {
 		out = append(out, d.issuedView(v.Config, v.Signed, nil))
 	}
+	out = slices.DeleteFunc(out, func(c IssuedConfig) bool { return c.Group == policy.OperatorList && c.Withdrawn })
 	slices.SortStableFunc(out, func(a, b IssuedConfig) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(b.Sequence, a.Sequence))
 	})

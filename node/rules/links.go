@@ -32,6 +32,30 @@ func (d Service) SignForLink(q NewConfig, a home.Signer) (s identity.SignedConfi
 	return s, d.addIssued(issuedConfig{Raw: s.Raw()})
 }
 
+// SignAllForLink is SignForLink for options that are set in every group. It also signs a version
+// for a group that has those values here, because the link is for nodes that may lack them.
+func (d Service) SignAllForLink(in wire.NewConfig, a home.Signer) (signed []identity.SignedConfig, err error) {
+	defer func() { err = configError(err) }()
+	in.Push = true
+	if err := checkForAll(in); err != nil {
+		return nil, err
+	}
+	drafts, err := d.draftForAll(in.Settings)
+	if err != nil {
+		return nil, err
+	}
+	signed, err = d.signAll(drafts, a)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range signed {
+		if err := d.addIssued(issuedConfig{Raw: s.Raw()}); err != nil {
+			return nil, err
+		}
+	}
+	return signed, nil
+}
+
 // Preview verifies the policy of a config link, and compares it with the one in force.
 func (d Service) Preview(s identity.SignedConfig, admin identity.Certificate) ([]wire.LinkChange, error) {
 	if err := d.authorise(deeplink.Update{Config: s, Admin: admin}); err != nil {

@@ -26,7 +26,7 @@ func (d Service) previewChanges(versions ...policy.Config) (out Foreseen, err er
 			before = stateWithGroup(before, c.Group, prev)
 		}
 		after = stateWith(after, c)
-		out.New = out.New || !known && c.Group != policy.Default
+		out.New = out.New || !known && !c.Withdrawn && c.Group != policy.Default
 	}
 	c := versions[0]
 	if out.New {

@@ -259,6 +259,9 @@ func Routes(c Configs) (t httpd.Table) {
 				"for renewal).",
 		})
 	}
+	if k, ok := c.(operatorKeeper); ok {
+		t = append(t, operatorRoutes(k)...)
+	}
 	return t
 }
 

@@ -223,6 +223,7 @@ func (r *Rules) recompute() {
 		list = append(list, v)
 	}
 	r.state, r.rulings = policy.Judge(list), map[identity.UserID]chat.Policy{}
+	r.state.InvitedOperator = r.invitedOperator()
 	r.state.Lost = r.lost || len(r.groupList.missing(r.known)) > 0
 	for i, g := range r.state.Groups {
 		if !hasRevoked[g.Group] {
@@ -232,6 +233,13 @@ func (r *Rules) recompute() {
 			r.log.Warn("two policies have the same version number: the stricter value of each option applies", "err", "equivocation")
 		}
 	}
+}
+
+func (r *Rules) invitedOperator() identity.UserID {
+	if r.home == nil { // in Look
+		return identity.UserID{}
+	}
+	return r.home.InvitedOperator()
 }
 
 // revoked reports whether a revocation of its issuer has invalidated c.
@@ -304,7 +312,8 @@ func (f *policyFile) add(k storedVersion) {
 
 // sameState reports whether a and b are the same in everything that users see.
 func sameState(a, b policy.State) bool {
-	return a.Lost == b.Lost && slices.Equal(a.Released, b.Released) && maps.Equal(a.Withdrawn, b.Withdrawn) && reflect.DeepEqual(a.Groups, b.Groups)
+	sameOperators := a.InvitedOperator == b.InvitedOperator && slices.Equal(a.Operators, b.Operators)
+	return sameOperators && a.Lost == b.Lost && slices.Equal(a.Released, b.Released) && maps.Equal(a.Withdrawn, b.Withdrawn) && reflect.DeepEqual(a.Groups, b.Groups)
 }
 
 // versions returns a group's versions whose issuers are not revoked.

@@ -43,6 +43,10 @@ type Deps struct {
 	Settings  config.Config
 	Admin     func(ctx context.Context, password []byte) (home.Signer, error) // decrypts the admin key
 	Published func()                                                          // called when the data directory has new objects for the mesh
+
+	// Reported returns a node's name and, if the node has sent a report, the user whose invitation
+	// granted its operation. It may be nil.
+	Reported func(identity.NodeID) (name string, operator identity.UserID, reported bool)
 }
 
 // A Service issues, reads and applies signed policies in a node's data directory. It works the

@@ -36,7 +36,7 @@ func setSwitches(c *policy.Config, q NewConfig) error {
 		return &chat.Plain{Text: "may-erase is for named people: set it for a group other than default", Is: chat.ErrInvalid}
 	}
 	if c.Group == policy.Default && c.Switches.MayOperate {
-		return &chat.Plain{Text: "may-operate is for named people: set it for a group other than default", Is: chat.ErrInvalid}
+		return &chat.Plain{Text: "may-operate is for named people: name them with outrider node operator add", Is: chat.ErrInvalid}
 	}
 	return nil
 }

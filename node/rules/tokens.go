@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/internal/identity/credentials"
 	"outrider/node/warden"
 	"outrider/offline/policy"
@@ -25,11 +24,11 @@ var tokenOptions = []string{
 func (d Service) checkToken(ctx context.Context, from []policy.Version, c policy.Config) error {
 	state, base := d.Rules.State(), policy.Base(from)
 	newOperator := func(user identity.UserID) bool {
-		return !slices.Contains(base.Members, user) || !state.MayOperate(user)
+		return !slices.Contains(base.Members, user) || len(operatingGroups(state, user)) == 0
 	}
 	switch {
 	case warden.ByToken(ctx) && c.Switches.MayOperate && (!base.Switches.MayOperate || slices.ContainsFunc(c.Members, newOperator)):
-		return &chat.Plain{Text: "no token may let users operate their node; use the password", Is: chat.ErrRole}
+		return errOperatorToken
 	case !credentials.LimitedToken(ctx):
 		return nil
 	}

@@ -8,6 +8,9 @@ const (
 	LinkRevocation = "revocation"
 )
 
+// LinkAllGroups is the name of a link with a policy for every security group. No group can have it.
+const LinkAllGroups = "all groups"
+
 // A NewConfigLink is the body of POST /v1/admin/links.
 type NewConfigLink struct {
 	Kind          string            `json:"kind"`
@@ -64,6 +67,7 @@ type LinkChange struct {
 	Field string `json:"field"`
 	From  string `json:"from,omitempty"`
 	To    string `json:"to,omitempty"`
+	Group string `json:"group,omitempty"` // in a link for all groups, unless the change is the same in each
 }
 
 // A NodeCard tells a person how to reach a node's web app.

@@ -62,6 +62,9 @@ type Order struct {
 	Core     *Core             `cbor:"15,keyasint,omitempty"` // with Settings
 	ReplyTo  []byte            `cbor:"16,keyasint,omitempty"` // with Ask: the node to encrypt the card to
 	Deltas   []Delta           `cbor:"20,keyasint,omitempty"` // with Package
+	// Others holds, with ConfirmPolicy, the versions of further groups that must have arrived.
+	// Releases up to 4 ignore it.
+	Others map[string]uint64 `cbor:"24,keyasint,omitempty"`
 
 	Signer identity.Certificate `cbor:"-"`
 	Raw    []byte               `cbor:"-"` // as signed

@@ -19,6 +19,7 @@ type Report struct {
 	Findings     []Finding         `cbor:"12,keyasint,omitempty"`
 	Usage        []byte            `cbor:"23,keyasint,omitempty"` // statistics, if the settings say so
 	StorageLock  string            `cbor:"29,keyasint,omitempty"` // what holds the storage key, if there is one
+	Operator     identity.UserID   `cbor:"31,keyasint,omitzero"`  // whose invitation granted the operation of the node
 	Pushed       map[string]string `cbor:"13,keyasint,omitempty"`
 	Settings     Outcome           `cbor:"14,keyasint,omitzero"`
 	Update       Outcome           `cbor:"15,keyasint,omitzero"`

@@ -92,6 +92,9 @@ func (s Service) Make(ctx context.Context, q wire.NewConfigLink, policy rules.Ne
 func (s Service) draft(ctx context.Context, q wire.NewConfigLink, policy rules.NewConfig, signer home.Signer) (o note.Order, c deeplink.Change, err error) {
 	switch q.Kind {
 	case wire.LinkPolicy:
+		if q.Policy != nil && q.Policy.AllGroups {
+			return s.draftForAllGroups(*q.Policy, signer)
+		}
 		signed, err := s.Policies.SignForLink(policy, signer)
 		if err != nil {
 			return o, c, err
@@ -112,6 +115,23 @@ func (s Service) draft(ctx context.Context, q wire.NewConfigLink, policy rules.N
 	}
 	o, c.Name, err = s.Fleet.DraftSettings(q, signer.Cert)
 	return o, c, err
+}
+
+// draftForAllGroups returns a link's content with a version of every security group.
+func (s Service) draftForAllGroups(in wire.NewConfig, signer home.Signer) (o note.Order, c deeplink.Change, err error) {
+	versions, err := s.Policies.SignAllForLink(in, signer)
+	if err != nil {
+		return o, c, err
+	}
+	o = note.Order{Kind: note.ConfirmPolicy, Name: versions[0].Scope, Sequence: versions[0].Sequence, Others: map[string]uint64{}}
+	for _, v := range versions[1:] {
+		o.Others[v.Scope] = v.Sequence
+	}
+	c.Name = wire.LinkAllGroups
+	for _, v := range versions {
+		c.Objects = append(c.Objects, pack(roster.Config(v))...)
+	}
+	return o, c, nil
 }
 
 func pack(objects ...roster.Object) (out []deeplink.Object) {

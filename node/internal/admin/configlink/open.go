@@ -68,11 +68,8 @@ func (s Service) inspect(l fleet.Link) (changes []wire.LinkChange, known bool, e
 	switch n := len(l.Objects); {
 	case o.Kind == note.Settings && n == 0:
 		return s.settingChanges(o), known, nil
-	case o.Kind == note.ConfirmPolicy && n == 1 && roster.Kind(l.Objects[0].Kind) == roster.KindConfig:
-		var signed identity.SignedConfig
-		if signed, err = identity.ParseConfig(l.Objects[0].Body); err == nil {
-			changes, err = s.Policies.Preview(signed, o.Signer)
-		}
+	case o.Kind == note.ConfirmPolicy && n == 1+len(o.Others):
+		changes, err = s.policyChanges(l)
 	case o.Kind == note.ConfirmRevocation && n > 0 && roster.Kind(l.Objects[n-1].Kind) == roster.KindRevocation:
 		changes, err = s.revoked(l.Objects[n-1].Body)
 		// A later revocation repeats this one, but not its certificates for those who stay.
@@ -83,6 +80,48 @@ func (s Service) inspect(l fleet.Link) (changes []wire.LinkChange, known bool, e
 		err = deeplink.ErrVersion
 	}
 	return changes, known && s.Fleet.Holds(o), err
+}
+
+// policyChanges previews a link's policies. It skips those that are outdated here, and refuses the
+// link only if all are. A change that is not the same in every group names its group.
+func (s Service) policyChanges(l fleet.Link) ([]wire.LinkChange, error) {
+	var all []wire.LinkChange
+	var outdated []error
+	groupsWith := map[wire.LinkChange]int{}
+	for _, object := range l.Objects {
+		if roster.Kind(object.Kind) != roster.KindConfig {
+			return nil, deeplink.ErrVersion
+		}
+		signed, err := identity.ParseConfig(object.Body)
+		if err != nil {
+			return nil, err
+		}
+		changes, err := s.Policies.Preview(signed, l.Order.Signer)
+		if errors.Is(err, rules.ErrConfigOlder) || errors.Is(err, rules.ErrConfigWithdrawn) {
+			outdated = append(outdated, err)
+		} else if err != nil {
+			return nil, err
+		}
+		for _, c := range changes {
+			groupsWith[c]++
+			c.Group = signed.Scope
+			all = append(all, c)
+		}
+	}
+	if len(outdated) == len(l.Objects) {
+		return nil, outdated[0]
+	}
+	var list []wire.LinkChange
+	for _, c := range all {
+		common := wire.LinkChange{Field: c.Field, From: c.From, To: c.To}
+		if groupsWith[common] == len(l.Objects) {
+			c = common
+		}
+		if !slices.Contains(list, c) {
+			list = append(list, c)
+		}
+	}
+	return list, nil
 }
 
 func (s Service) settingChanges(o note.Order) (list []wire.LinkChange) {

@@ -24,12 +24,13 @@ func Routes(links Service) (t httpd.Table) {
 		Summary: "Create a config link", Request: wire.NewConfigLink{}, Response: wire.ConfigLink{}, Status: 201,
 		Text: "Takes `kind`, `admin_password`, optionally `ttl_s`, and the fields of that kind. Returns `id`, `kind`, `name`, " +
 			"`link`, `made`, `expires`, `expired`, `changes` and `nodes`. Each node has `id`, `name`, `why` and a `state`: " +
-			"`unconfirmed`, `trying`, `done`, `back`, `refused` or `superseded`.",
+			"`unconfirmed`, `trying`, `done`, `back`, `refused` or `superseded`. A `policy` with `all_groups` gives one link " +
+			"for every security group, whose `name` is `all groups`.",
 	})
 	t.Handle("POST /v1/config-links/read", httpd.Public, c.open(false)).Describe(httpd.Doc{
 		Summary: "Preview a config link", Request: wire.GivenConfig{}, Response: wire.OpenedLink{},
 		Text: "Needs no session. Takes `link`, and for an exported policy `password` and `file`. Returns `kind`, `name`, " +
-			"`network`, `signer`, `signer_key`, `expires`, `changes` (each with `field`, `from`, `to`), `known` (the node had " +
+			"`network`, `signer`, `signer_key`, `expires`, `changes` (each with `field`, `from`, `to`, and `group` if groups differ), `known` (the node had " +
 			"it before) and `local` (an exported policy, which does not spread).\n\n" +
 			"A refusal is 422 with `link_expired`, `link_foreign`, `link_superseded`, `link_truncated`, `link_altered`, " +
 			"`link_signer` (the admin was removed), `link_early` (not verifiable yet), `link_other` (not a config link) or " +
@@ -57,12 +58,11 @@ func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err e
 		return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
 	case (in.Kind == wire.LinkPolicy) != (in.Policy != nil):
 		return httpd.BadRequest("the kind policy needs the field policy, and no other kind takes it")
-	case in.Policy != nil:
+	case in.Policy != nil && (in.Policy.DryRun || in.Policy.Again || in.Policy.Password != ""):
+		return httpd.BadRequest("a config link takes no dry_run, again or password")
+	case in.Policy != nil && !in.Policy.AllGroups:
 		if policy, err = rules.ParseNewConfig(*in.Policy); err != nil {
 			return err
-		}
-		if policy.DryRun || policy.Again || len(policy.Password) > 0 {
-			return httpd.BadRequest("a config link takes no dry_run, again or password")
 		}
 	}
 	out, err := c.links.Make(r.Context(), in, policy)

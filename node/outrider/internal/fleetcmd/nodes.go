@@ -18,6 +18,7 @@ import (
 	"outrider/node/fleet/tell"
 	"outrider/node/outrider/internal/admincmd"
 	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/policycmd"
 )
 
 // NodesCmd returns "outrider node", which lists, configures and blocks the network's nodes.
@@ -68,7 +69,7 @@ nodes. A node that is asked individually also sends doctor's full findings.`,
 		in.Node, in.Name = args[0], args[1]
 		return nil
 	})
-	c.AddCommand(cli.DefaultAction(c, "list", "List all nodes with their last report"), show, ask, name, nodesSetCmd(a),
+	c.AddCommand(cli.DefaultAction(c, "list", "List all nodes with their last report"), show, ask, name, nodesSetCmd(a), policycmd.OperatorCmd(a),
 		LinksCmd(a), ContactsCmd(a), nodeUsageCmd(a), nodeActivityCmd(a), NodeBlockCmd(a), NodeUnblockCmd(a), admincmd.NodeLostCmd(a), admincmd.NodeEraseCmd(a))
 	return c
 }

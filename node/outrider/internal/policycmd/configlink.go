@@ -24,7 +24,11 @@ func openConfigLink(ctx context.Context, a *cli.App, frame []byte, action string
 	return a.Answer(raw, func() {
 		a.Printf("%s: %s\nsigned by %s (%s), expires %s\n", cli.Clean(v.Kind), cli.Clean(v.Name), cli.Clean(cmp.Or(v.Signer, "an admin")), cli.Clean(v.SignerKey), cli.When(v.Expires.Time))
 		for _, c := range v.Changes {
-			a.Printf("  %s: %s -> %s\n", cli.Clean(c.Field), cli.Clean(cmp.Or(c.From, "-")), cli.Clean(cmp.Or(c.To, "-")))
+			field := c.Field
+			if c.Group != "" {
+				field += " in group " + c.Group
+			}
+			a.Printf("  %s: %s -> %s\n", cli.Clean(field), cli.Clean(cmp.Or(c.From, "-")), cli.Clean(cmp.Or(c.To, "-")))
 		}
 		if v.Known {
 			a.Printf("this node has it already\n")

@@ -65,7 +65,8 @@ The group "default" is everyone who is in no other. Options that you omit keep
 their previous values; a new group starts with those of "default".
 
   --files off      files and voice notes cannot be sent or opened
-  --location off   positions are neither shared nor shown
+  --location off   positions are neither shared nor shown; reports still
+                   pass, without a map symbol
   --read-receipts off
                    senders see delivery, but not who has read a message
   --previews off   phone notifications show no text, at most the sender

@@ -7,50 +7,45 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node"
+	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/rules"
 	"outrider/offline/policy"
 )
 
-// operatorsGroup is the security group that the admin page shows as "Node operators".
-const operatorsGroup = "node-operators"
-
-// firstPolicies returns the policies with which the plan begins a network.
-func (p plan) firstPolicies(founder identity.UserID) (list []rules.NewConfig) {
-	everybody := rules.NewConfig{Group: policy.Default, Settings: map[string]string{}}
+// firstPolicy returns the policy of the group "default" with which the plan begins a network, and
+// whether it has any rule or room.
+func (p plan) firstPolicy() (q rules.NewConfig, needed bool) {
+	q = rules.NewConfig{Group: policy.Default, Settings: map[string]string{}, Push: true, AdminPassword: []byte(p.AdminPassword)}
 	if p.Harden {
-		everybody.Settings["hardened"] = policy.On
+		q.Settings["hardened"] = policy.On
 	}
 	if p.Visits {
-		everybody.Settings["visits"] = policy.On
+		q.Settings["visits"] = policy.On
 	}
 	if p.Room != "" {
-		everybody.NetworkRooms = []string{p.Room}
+		q.NetworkRooms = []string{p.Room}
 	}
-	if len(everybody.Settings) > 0 || p.Room != "" {
-		list = append(list, everybody)
-	}
-	if p.MayOperate {
-		list = append(list, rules.NewConfig{Group: operatorsGroup, Members: []string{founder.String()}, Settings: map[string]string{"may-operate": policy.On}})
-	}
-	return list
+	return q, len(q.Settings) > 0 || p.Room != ""
 }
 
-func (p plan) signFirstPolicies(ctx context.Context, h *home.Home, founder identity.UserID) error {
-	list := p.firstPolicies(founder)
-	if len(list) == 0 {
+// signFirstPolicies signs the first policy, and names the founder as a node operator.
+func (p plan) signFirstPolicies(ctx context.Context, h *home.Home, founder identity.UserID) (err error) {
+	first, needed := p.firstPolicy()
+	if !needed && !p.MayOperate {
 		return nil
 	}
 	policies, closeStore, err := node.OfflineConfigs(h, config.Default(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	for _, q := range list {
-		q.Push, q.AdminPassword = true, []byte(p.AdminPassword)
-		if _, err := policies.IssueConfig(ctx, q); err != nil {
-			return errors.Join(err, closeStore())
-		}
+	if needed {
+		_, err = policies.IssueConfig(ctx, first)
 	}
-	return closeStore()
+	if err == nil && p.MayOperate {
+		change := wire.OperatorChange{Names: []string{founder.String()}, Operates: wire.OperatesAny, AdminPassword: p.AdminPassword}
+		_, err = policies.(rules.Service).ChangeOperators(ctx, change)
+	}
+	return errors.Join(err, closeStore())
 }
