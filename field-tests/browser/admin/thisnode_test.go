@@ -53,19 +53,28 @@ func TestThisNodeOnAPhone(t *testing.T) {
 	fakeHelper(t)
 	alice, bob := rig.Two(t)
 	rig.Must(t, home.SaveWiFi(bob.Dir, home.WiFi{SSID: "truck-7", Password: "k3jd8sm2qp", Address: "10.42.0.1"}))
+	d := enter(alice, phone)
+	d.open("people", "#to-operators")
+	d.press("#to-operators")
+	d.Tap(".row", "bob")
+	d.press(`#operates [value="none"]`)
+	d.Judge("operator")
+	d.press("#operator-submit")
+	d.Shows("#preview", "bob may operate no node")
+	d.finish("confirm")
+	bob.Until("no node", "node", "operator", "list")
 	p := desk{Screen: bob.Phone(), at: bob}
 	p.open("/node", ".panel .error")
 	p.Shows(".panel .error", "Only node operators")
 	p.open("/more", "#more-watch")
 	p.Lacks(".row", "This node")
 
-	d := enter(alice, phone)
-	d.open("groups", "#group-0")
-	d.press("#groups-operators")
+	d.press("#operators-add-submit")
 	d.Tap(".members .check", "bob")
-	d.press("#policy-submit")
-	d.Shows("#preview", "bob may now operate their node")
-	d.Judge("policy-operators")
+	d.Judge("operators-add")
+	d.press("#operators-submit")
+	d.Shows("#preview", "bob may operate every node")
+	d.Judge("operators-preview")
 	d.finish("confirm")
 
 	rig.Eval[bool](p.Screen, showEquipment)
@@ -97,6 +106,22 @@ func TestThisNodeOnAPhone(t *testing.T) {
 	d.press("#again-submit")
 	bob.Run("restore", "--check", backup, "--password-file", file(t, d.text("#backup-words")))
 	d.Judge("node-backup-passphrase")
+}
+
+func TestConvertingOperatorsOnAPhone(t *testing.T) {
+	alice, bob := rig.Two(t)
+	alice.Admin("policy", "set", "node-operators", "--new", "--member", "alice", "--may-operate", "on")
+	alice.Admin("policy", "set", "default", "--lockout-after", "5")
+	d := enter(alice, phone)
+	d.open("people/operators", "#convert-submit")
+	d.Judge("operators-convertible")
+	d.press("#convert-submit")
+	d.Shows("#preview", "For alice, 5 wrong passwords lock an account")
+	d.Judge("operators-convert")
+	d.finish("confirm")
+	d.Lacks("#convert-submit", "")
+	d.Shows(".row", "Any node")
+	bob.Until("any node\n", "node", "operator", "list")
 }
 
 func operateSilence(p desk) {

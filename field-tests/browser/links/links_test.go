@@ -107,6 +107,32 @@ func TestPolicyAndRevocationSpreadWithoutTheAdmin(t *testing.T) {
 	admin.Shows("#link-nodes", "bob done")
 }
 
+func TestOneLinkForAllGroups(t *testing.T) {
+	alice, bob := rig.Two(t)
+	alice.Admin("policy", "set", "scouts", "--new", "--member", "bob")
+	bob.Until("scouts", "policy", "list")
+	admin, courier := newPhone(t).admin(alice), newPhone(t)
+	admin.Must(admin.Go("#links"))
+	admin.press("#new-policy", "#groups-all", "#switch-files", "#policy-submit")
+	admin.Shows("#reached", "scouts")
+	admin.press("#confirm-submit")
+	admin.Shows("dialog h2", "Rules for all groups")
+	link := admin.Scan("dialog .qr")
+	rig.Must(t, alice.Stop())
+
+	courier.follow(at(bob, link))
+	courier.Shows(".config-summary h2", "Rules for all groups")
+	courier.Judge("link-all-groups")
+	courier.apply("on → off")
+	if got := strings.Count(policies(bob), "files:off"); got != 2 {
+		t.Errorf("files are off in %d groups, want 2: %s", got, policies(bob))
+	}
+	rig.Must(t, alice.Up(alice.Ctx))
+	admin = newPhone(t).admin(alice)
+	admin.Must(admin.Go("#links"))
+	admin.Shows(".row", "2 of 2")
+}
+
 func TestSettingsByFileAndCoreAccessByCode(t *testing.T) {
 	alice, bob, carol := rig.Three(t)
 	admin, courier := newPhone(t).admin(alice), newPhone(t)

@@ -5,7 +5,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { currentLanguage, fullTime, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
-import { get, may, mayAll, rehearse } from './calls.mjs';
+import { get, may, rehearse } from './calls.mjs';
 import { delivery } from './links.mjs';
 import { act, actions, button, card, check, chip, confirm, english, explain, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet } from './parts.mjs';
 import { optionsForm, switchName, valueText } from './policyform.mjs';
@@ -21,7 +21,6 @@ import { ALL_GROUPS, DEFAULT_GROUP, compare, offers } from './policylayout.mjs';
  * @typedef {{ group: string, sequence: number, issued?: string, withdrawn?: boolean, pushed?: boolean, pending?: boolean, conflict?: boolean, members?: { user_id: string, name: string }[], settings?: Record<string, string> }} Config
  */
 
-const OPERATORS = 'node-operators'; // the group that is suggested for the option may-operate
 const GROUP_NAME = /^[a-z0-9][a-z0-9-]*$/;
 
 const title = (/** @type {string} */ group) => (group === DEFAULT_GROUP ? t('admin.group.default') : named(group));
@@ -65,8 +64,10 @@ async function previewForAll(options, settings) {
   const body = { all_groups: true, push: true, settings };
   const next = await rehearse('/configs', body);
   document.querySelector('dialog')?.remove(); // the preview for one group
+  const deliveryChoice = delivery();
   confirm(t('admin.policy.apply_all'), [h('p', { id: 'reached', class: 'strong' }, t('admin.policy.reached', { groups: groupNames(next.groups) })),
-    previewText(differences({ group: ALL_GROUPS, sequence: 0 }, next, options, settings), next.sentences), quiet(t('admin.group.spreads'))], () => send(body));
+    previewText(differences({ group: ALL_GROUPS, sequence: 0 }, next, options, settings), next.sentences), quiet(t('admin.group.spreads')), deliveryChoice.el],
+  () => deliveryChoice.run({ kind: 'policy', policy: body }, () => send(body)));
 }
 
 /**
@@ -118,7 +119,6 @@ function versionHistory(current, options, versions) {
 function editor(current, options, people) {
   const membership = memberEditor(current, people);
   const inputs = optionsForm(options.filter((s) => offers(current.group, s.name)), current.settings ?? {}, []);
-  if (current.group === OPERATORS && current.sequence === 0 && mayAll()) inputs.suggest('may-operate', 'on');
   const parts = h('fieldset', { class: 'bare stack', disabled: !may('config') }, membership.el, inputs.el);
   if (!may('config')) return parts;
   return form('policy', t('admin.group.review'), [parts], () => {
@@ -189,7 +189,7 @@ export function groupsScreen(group) {
   if (GROUP_NAME.test(group)) return groupScreen(group);
   if (group === ALL_GROUPS && may('config')) return allGroupsScreen();
   return screen(t('admin.nav.groups'), may('config') ? actions(button(t('admin.group.new'), newGroup, { id: 'group-new', kind: 'primary', sign: 'plus' }),
-    groupLink('groups-all', t('admin.policy.all'), ALL_GROUPS), mayAll() && groupLink('groups-operators', t('admin.policy.operators'), OPERATORS)) : null,
+    groupLink('groups-all', t('admin.policy.all'), ALL_GROUPS)) : null,
     live(() => get('/policy'), (/** @type {{ configs: Config[] }} */ { configs }) => {
       const all = withDefault(configs);
       return rows(all.map((c, i) => row(`group-${i}`, title(c.group), [summary(c), c.settings ? null : chip(t('admin.group.open'), 'good')], `#groups/${c.group}`, 'options')));

@@ -5,7 +5,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { fullTime, span, t } from '../lib/i18n.mjs';
 import { touched } from '../lib/idle.mjs';
 import { label } from '../lib/text.mjs';
-import { Refusal, call, is, may, rehearse } from './calls.mjs';
+import { Refusal, call, is, may, mayAll, rehearse } from './calls.mjs';
 import { howRead } from './lists.mjs';
 import { copyKey, invitationPage, printKey, qr } from './paper.mjs';
 import { act, actions, check, chip, choice, chooser, explain, facts, field, form, line, mend, named, notice, points, quiet, sheet } from './parts.mjs';
@@ -20,17 +20,20 @@ const DAY_S = 86400;
 const MAX_LIST_BYTES = 190000; // the most that fits into one request
 
 /**
- * Builds the fields for a join link's lifetime and addresses. The returned function `issue` sends a
+ * Builds the fields for a join link's lifetime, addresses and grant. The returned function `issue` sends a
  * request that includes the fields' values.
  */
 function linkOptions() {
   const days = choice('invite-ttl', t('admin.invite.ttl'), [2, 7, 30].map((n) => [String(n * DAY_S), span(n * DAY_S)]), String(7 * DAY_S));
   const address = line('invite-address');
   const more = h('details', h('summary', t('admin.invite.address')), field(t('admin.invite.address.label'), address, t('admin.invite.address.hint')));
+  const operate = check('invite-operate', t('admin.invite.operate'), true);
   return {
-    parts: [days.el, more],
+    parts: [mayAll() && operate.el, days.el, more],
+    addressField: more,
+    operateField: operate.el,
     /** @type {(path: string, body: object) => Promise<any>} */
-    issue: (path, body) => act(path, { ...body, ttl_s: Number(days.value()), addrs: address.value.split(/[\s,]+/).filter(Boolean) }).catch((cause) => {
+    issue: (path, body) => act(path, { ...body, no_operate: !operate.input.checked, ttl_s: Number(days.value()), addrs: address.value.split(/[\s,]+/).filter(Boolean) }).catch((cause) => {
       if (is(cause, 'loopback')) more.open = true;
       throw cause;
     }),
@@ -65,6 +68,7 @@ export function inviteOne(people) {
   const linkFields = h('div', guest.el, link.parts);
   reinvite.el.hidden = true;
   where.el.addEventListener('change', () => { linkFields.hidden = where.value() !== 'link'; });
+  guest.input.addEventListener('change', () => { link.operateField.hidden = guest.input.checked; });
   name.addEventListener('input', () => {
     reinvite.el.hidden = true;
     reinvite.input.checked = false;
@@ -93,6 +97,7 @@ export function inviteOne(people) {
 export function inviteAgain(p) {
   const dialog = sheet(t('admin.person.link'));
   const link = linkOptions();
+  link.operateField.hidden = Boolean(p.guest);
   dialog.show(form('invite', t('admin.person.link'), [h('p', t('admin.person.link.about', { name: label(p.name) })), link.parts],
     async () => showLink(dialog, await link.issue('/network/users', { name: p.state === 'invited' ? p.name : p.user_id, roles: p.guest ? ['guest'] : [], again: true }))));
 }
@@ -105,7 +110,7 @@ export function inviteAgain(p) {
 export function resetPassword(p) {
   const dialog = sheet(t('admin.reset'));
   const link = linkOptions();
-  dialog.show(form('reset', t('admin.reset'), [h('p', t('admin.reset.about', { name: label(p.name) })), link.parts[1]], async () => {
+  dialog.show(form('reset', t('admin.reset'), [h('p', t('admin.reset.about', { name: label(p.name) })), link.addressField], async () => {
     try {
       if (!p.guest) return await showCode(dialog, await act('/codes', { name: p.user_id })); // a code would make a guest a member
     } catch (cause) {

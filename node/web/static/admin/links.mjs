@@ -7,6 +7,7 @@ import { get, may, mayAll } from './calls.mjs';
 import { phoneAddress } from './card.mjs';
 import { copyKey, printKey, qr } from './paper.mjs';
 import { act, actions, button, chip, choice, chooser, done, field, form, line, live, mend, named, notice, points, progress, quiet, row, rows, screen, sheet } from './parts.mjs';
+import { LINK_NAMES } from './policylayout.mjs';
 
 /** @typedef {{ id: string, name: string, state: string, why?: string }} Target */
 /** @typedef {{ id: string, kind: string, name: string, link: string, made: string, expires: string, expired: boolean, nodes: Target[] }} Link */
@@ -17,7 +18,7 @@ const MAX_CORE_FILE = 16384; // bytes
 /** Set by the buttons of this screen, which lead to the editors. */
 let wanted = false;
 
-const title = (/** @type {Link} */ l) => [t(`admin.links.kind.${l.kind}`), ': ', l.kind === 'policy' && l.name === 'default' ? t('admin.group.default') : named(l.name)];
+const title = (/** @type {Link} */ l) => [t(`admin.links.kind.${l.kind}`), ': ', l.kind === 'policy' && LINK_NAMES.has(l.name) ? t(LINK_NAMES.get(l.name)) : named(l.name)];
 const arrived = (/** @type {Target} */ n) => ['done', 'trying'].includes(n.state);
 const count = (/** @type {Link} */ l) => chip(t('admin.links.count', { some: l.nodes.filter(arrived).length, all: l.nodes.length }), l.nodes.every(arrived) ? 'good' : 'wait');
 

@@ -9,6 +9,7 @@ import { inviteAgain, inviteList, inviteOne, inviteTeam, readList, resetPassword
 import { howRead } from './lists.mjs';
 import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
+import { operatorsLink, operatorsScreen } from './operators.mjs';
 import { act, actions, button, card, chip, choice, chooser, confirm, facts, handbookLink, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 import { showPetition } from './petition.mjs';
 import { archiveWarnings } from './successor.mjs';
@@ -99,7 +100,9 @@ function pendingCard(enrolments, endings) {
   may('issue') ? actions(button(t('admin.renew'), renew, { id: 'renew' })) : null);
 }
 
-export function peopleScreen() {
+/** @param {string} below */
+export function peopleScreen(below) {
+  if (below === 'operators') return operatorsScreen();
   /** @type {Person[]} */
   let all = [];
   const search = line('people-search', { type: 'search', 'aria-label': t('admin.search'), placeholder: t('admin.search') });
@@ -114,8 +117,8 @@ export function peopleScreen() {
   search.addEventListener('input', list.repaint);
   stateFilter.el.addEventListener('change', list.repaint);
   return screen(t('admin.nav.people'),
-    may('issue') ? actions(button(t('admin.invite'), () => inviteOne(all), { id: 'invite-one', kind: 'primary', sign: 'plus' }),
-      button(t('admin.list'), inviteList, { id: 'invite-list', sign: 'files' }), button(t('admin.team'), inviteTeam, { id: 'invite-team', sign: 'qr' })) : null,
+    actions(may('issue') && [button(t('admin.invite'), () => inviteOne(all), { id: 'invite-one', kind: 'primary', sign: 'plus' }),
+      button(t('admin.list'), inviteList, { id: 'invite-list', sign: 'files' }), button(t('admin.team'), inviteTeam, { id: 'invite-team', sign: 'qr' })], operatorsLink()),
     live(() => get('/network/enrolments'), (w) => pendingCard(w.enrolments, w.endings)).el,
     h('div', { class: 'filters' }, search, stateFilter.el), list.el,
     may('revoke') ? actions(button(t('admin.suspend.list'), suspendList, { id: 'suspend-list', kind: 'quiet' }), button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null,

@@ -122,10 +122,5 @@ export function optionsForm(options, settings, mixed) {
   return {
     el: [card(t('admin.presets'), h('div', { class: 'keys' }, presets), outcome), sections.map((s) => s.el)],
     changes: () => Object.fromEntries(entries.filter((e) => e.changed()).map((e) => [e.option.name, e.value()])),
-    /** Sets one option, and opens only its section. @type {(name: string, value: string) => void} */
-    suggest(name, value) {
-      fill({ [name]: value });
-      sections.forEach((s) => { s.el.open = s.entries.some((e) => e.option.name === name); });
-    },
   };
 }

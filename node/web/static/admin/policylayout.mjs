@@ -24,6 +24,9 @@ export const DEFAULT_GROUP = 'default';
 /** Stands for all groups in an address. It is no valid name of a group. */
 export const ALL_GROUPS = '_all';
 
+/** The keys of the texts for those names of policy links that are no name of an admin's group. */
+export const LINK_NAMES = new Map([[DEFAULT_GROUP, 'admin.group.default'], ['all groups', 'admin.policy.all']]);
+
 const NETWORK_WIDE = ['hardened', 'archive-absent', 'offline-plain', 'visits', 'release-key', 'sso-provider', 'login-text', 'login-logo'];
 const NAMED_PEOPLE = ['bots', 'may-erase', 'may-operate'];
 

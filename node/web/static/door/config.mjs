@@ -1,5 +1,6 @@
 // @ts-check
 // Opening a config link: who signed it, what it changes, and Apply. It needs no login.
+import { LINK_NAMES } from '../admin/policylayout.mjs';
 import { h } from '../lib/dom.mjs';
 import { addWords, fullTime, has as translated, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -10,7 +11,7 @@ import { has, say } from './words.mjs';
 
 /** @typedef {(title: string, ...parts: unknown[]) => void} Show */
 /** @typedef {{ link: string, password?: string, file?: boolean }} Given */
-/** @typedef {{ field: string, from?: string, to?: string }} Change */
+/** @typedef {{ field: string, from?: string, to?: string, group?: string }} Change */
 /** @typedef {{ kind: string, name: string, network: string, signer: string, signer_key: string, expires?: string, changes: Change[], known: boolean, local: boolean }} Opened */
 
 const MAX_FILE = 110000; // bytes of the longest link
@@ -25,17 +26,19 @@ const more = (/** @type {unknown[]} */ ...buttons) => h('div', { class: 'door-mo
 /** @type {(id: string, text: string, onclick: () => unknown) => HTMLElement} */
 const button = (id, text, onclick) => h('button', { type: 'button', class: 'button', id, onclick }, h('span', text));
 
+const groupName = (/** @type {string} */ name) => adminWord(LINK_NAMES.get(name) ?? '', name);
+
 /** @type {(kind: string, c: Change) => HTMLElement} */
-function changeRow(kind, { field: name, from, to }) {
+function changeRow(kind, { field: name, from, to, group }) {
   const value = (/** @type {string} */ text) => h('bdi', adminWord(`admin.value.${text}`, text));
   const unset = kind === 'policy' ? from && '–' : say('config.reset');
-  return h('li', h('span', { class: 'quiet' }, has(`config.field.${name}`) ? say(`config.field.${name}`) : adminWord(`admin.switch.${name}`, name)), ' ',
+  return h('li', h('span', { class: 'quiet' }, has(`config.field.${name}`) ? say(`config.field.${name}`) : adminWord(`admin.switch.${name}`, name), group && [' (', h('bdi', groupName(group)), ')']), ' ',
     h('span', from ? [value(from), ' → '] : null, h('strong', to ? value(to) : unset)));
 }
 
 /** @param {Opened} link */
 const summary = (link) => h('section', { class: 'card config-summary' },
-  h('h2', t(`admin.links.kind.${link.kind}`), ': ', h('bdi', link.kind === 'policy' && link.name === 'default' ? adminWord('admin.group.default', link.name) : label(link.name, 80))),
+  h('h2', t(`admin.links.kind.${link.kind}`), ': ', h('bdi', link.kind === 'policy' ? groupName(link.name) : label(link.name, 80))),
   h('ul', { id: 'config-changes' }, link.changes.map((c) => changeRow(link.kind, c))),
   h('dl', { class: 'facts' },
     h('div', h('dt', say('config.signer')), h('dd', { id: 'config-signer' }, say('config.admin', { name: label(link.signer || '?'), network: label(link.network) }), h('br'), h('code', link.signer_key))),
