@@ -116,6 +116,28 @@ func TestOnlyInformedMembersDataLeaves(t *testing.T) {
 	})
 }
 
+func TestATextThatHasLeftIsNotCalledUnsent(t *testing.T) {
+	for restart, want := range map[bool]string{false: "was sent to the server", true: "may have reached the server"} {
+		onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+			n.receive(Message{ID: "1", Peer: alice.UID, Text: "[COMMAND] unanswered"})
+			hq.stay(moment)
+			expect(t, hq.lines(), 1, "unanswered", digest("1"))
+			if restart {
+				n.stop()
+			}
+			unlock := n.lock()
+			n.members = nil
+			unlock()
+			if restart {
+				n.start(t)
+			}
+			hq.stay(time.Minute)
+			expect(t, n.lines(), 1, want)
+			expect(t, n.lines(), 0, "was not forwarded")
+		})
+	}
+}
+
 func TestFilesWaitAndAreVerified(t *testing.T) {
 	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
 		for hash, body := range map[string]string{hashOf("orders"): "orders", hashOf("map"): "other bytes"} {

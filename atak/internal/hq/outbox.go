@@ -27,6 +27,20 @@ type outgoing struct {
 	tried    time.Time
 	transfer transfer
 	uploaded *share
+	// inherited: it was in the history at the start, so an earlier run may have sent it.
+	inherited bool
+}
+
+// fate says how far a message has got that gets no further attempt. Its author must not take
+// one that has left end-to-end encryption for unsent.
+func (o *outgoing) fate() string {
+	switch {
+	case !o.tried.IsZero():
+		return "was sent to the server, but is unconfirmed and will not be repeated"
+	case o.inherited || o.uploaded != nil && o.Failed == "":
+		return "may have reached the server, but is unconfirmed and will not be repeated"
+	}
+	return "was not forwarded"
 }
 
 // due reports whether to send the message to its contact. It is repeated if either side has
@@ -52,6 +66,7 @@ type outbox struct {
 
 	pending  map[string]*outgoing // by message id
 	overflow bool                 // the history has messages that did not fit
+	scanned  bool                 // the history has been read once
 }
 
 // scan finds the waiting messages in the history, and forgets those that have left it.
@@ -63,6 +78,7 @@ func (ob *outbox) scan(ctx context.Context) error {
 		ob.add(m)
 	})
 	if err == nil {
+		ob.scanned = true
 		ob.settled.delete(slices.Collect(maps.Keys(gone))...)
 	}
 	return err
@@ -91,7 +107,7 @@ func (ob *outbox) add(m Message) bool {
 	}
 	ob.drop(m.ID)
 	m.Text = ""
-	ob.pending[m.ID] = &outgoing{Message: m, to: to, key: key}
+	ob.pending[m.ID] = &outgoing{Message: m, to: to, key: key, inherited: !ob.scanned}
 	return true
 }
 
@@ -129,13 +145,13 @@ func (ob *outbox) step(ctx context.Context) {
 		from, to := ob.members.reachable(o.Peer), ob.contacts.find(o.to)
 		switch {
 		case ob.members.byUID[o.Peer] == nil:
-			ob.fail(ctx, o, stream.Forbidden, "was not forwarded: no policy at this gateway allows it; ask an admin for the option tak-gateway")
+			ob.fail(ctx, o, stream.Forbidden, o.fate()+": no policy at this gateway allows it; ask an admin for the option tak-gateway")
 		case o.Failed != "":
-			ob.fail(ctx, o, stream.Forbidden, "was not forwarded: "+o.Failed)
+			ob.fail(ctx, o, stream.Forbidden, o.fate()+": "+o.Failed)
 		case o.to == "":
 			ob.fail(ctx, o, stream.NoReceiver, "was not forwarded: begin the text or the file's name with [CALLSIGN]")
 		case to == nil:
-			ob.fail(ctx, o, stream.NoReceiver, "was not forwarded: this gateway has not seen that callsign at the server")
+			ob.fail(ctx, o, stream.NoReceiver, o.fate()+": this gateway has not seen that callsign at the server")
 		case o.expiresWithin(0):
 			ob.expire(ctx, o)
 		case from == nil || !o.due(to) || sent >= sendBurst:
