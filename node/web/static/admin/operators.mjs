@@ -35,8 +35,7 @@ function reachChips({ operates, groups = [], nodes = [] }) {
 /** @param {Operator} o */
 function showOperator(o) {
   const reach = choice('operates', t('admin.operators.which'), ['invited', 'any', 'none'].map((value) => [value, t(`admin.operators.${value}`)]), o.operates);
-  sheet(named(o.name)).show(h('p', { class: 'row-bottom wrap' }, reachChips(o)),
-    mayAll() && form('operator', t('admin.group.review'), [reach.el], () => previewReach([o], reach.value())));
+  sheet(named(o.name)).show(mayAll() ? form('operator', t('admin.group.review'), [reach.el], () => previewReach([o], reach.value())) : h('p', { class: 'row-bottom wrap' }, reachChips(o)));
 }
 
 async function addOperators() {
@@ -61,7 +60,7 @@ function conversionCard(group) {
 /** @param {{ operators: Operator[], convertible?: string }} list */
 const paint = ({ operators, convertible }) => [
   convertible && conversionCard(convertible),
-  rows(operators.map((o) => row(`operates-${o.user_id}`, named(o.name), reachChips(o), () => showOperator(o), 'node'))),
+  rows(operators.map((o) => row(`operates-${o.user_id}`, named(o.name), reachChips(o), () => showOperator(o), 'people'))),
   operators.length === 0 && quiet(t('admin.nobody')),
 ];
 
@@ -69,4 +68,4 @@ export const operatorsScreen = () => screen(t('admin.policy.operators'), quiet(t
   mayAll() && form('operators-add', t('admin.operators.add'), [], addOperators),
   live(() => get(PATH), paint).el);
 
-export const operatorsLink = () => h('a', { class: 'button', id: 'to-operators', href: '#people/operators' }, icon('node'), h('span', t('admin.policy.operators')));
+export const operatorsLink = () => h('a', { class: 'button', id: 'to-operators', href: '#people/operators' }, icon('settings'), h('span', t('admin.policy.operators')));
