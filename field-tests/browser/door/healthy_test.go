@@ -45,8 +45,6 @@ func TestAHealthyNetworkWarnsOfNothing(t *testing.T) {
 	bob.scanInvitation(forBob)
 	bob.submit("setup", "invitation-password", forBob.password)
 	bob.submit("setup", "door-password", scenario.UserPassword, "door-again", scenario.UserPassword)
-	bob.Shows("#setup-submit", "Set up")
-	bob.submit("setup")
 	bob.Tap("#chat-list a", "All hands")
 	bob.Shows("#chat h1", "All hands")
 	must(t, bob.Send("radio check"))
