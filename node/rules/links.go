@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -94,9 +95,10 @@ func (d Service) preview(k storedVersion) ([]wire.LinkChange, error) {
 		return nil, err
 	}
 	before, after := d.Rules.statesWith(k)
-	next := inForce(after, v.Group)
+	current, next := inForce(before, v.Group), inForce(after, v.Group)
 	next.Withdrawn = v.Withdrawn
-	return differences(inForce(before, v.Group), next, d.nameOf), nil
+	current.Operators, next.Operators = before.Operators, after.Operators
+	return differences(current, next, d.nameOf), nil
 }
 
 // inForce returns a group's policy. Without one, its members have the options of the default group.
@@ -148,6 +150,9 @@ func differences(a, b policy.Config, name func(identity.UserID) string) (list []
 	add("group-rooms", strings.Join(a.Rooms, ", "), strings.Join(b.Rooms, ", "))
 	add("network-rooms", strings.Join(a.NetworkRooms, ", "), strings.Join(b.NetworkRooms, ", "))
 	add("clear-rooms", strings.Join(a.Clear, ", "), strings.Join(b.Clear, ", "))
+	for _, o := range except(b.Operators, a.Operators) {
+		add("operators", "", name(o.User)+" "+cmp.Or(reachPhrases[o.Reach], reachPhrases[policy.NoNode]))
+	}
 	if b.Later {
 		list = append(list, wire.LinkChange{Field: "unknown"})
 	}

@@ -12,7 +12,7 @@ import (
 
 // A field that is added to the policy fails here until the preview of a config link shows it.
 func TestPreviewShowsEveryField(t *testing.T) {
-	bookkeeping := []string{"Group", "Sequence", "Supersedes", "Pushed", "NotBefore", "Expires", "MaxAge"}
+	bookkeeping := []string{"Group", "Sequence", "Supersedes", "Pushed", "NotBefore", "Expires", "MaxAge", "Reach", "Number"} // the last two are tried below
 	base := policy.Config{Switches: policy.Allowed}
 	changed := base
 	var try func(name string, v reflect.Value)
@@ -46,6 +46,12 @@ func TestPreviewShowsEveryField(t *testing.T) {
 		changed = base
 	}
 	try("", reflect.ValueOf(&changed).Elem())
+	granted, barred := base, base
+	granted.SetReach(identity.UserID{1}, policy.AnyNode)
+	barred.SetReach(identity.UserID{1}, policy.NoNode)
+	if got := differences(barred, granted, identity.UserID.String); len(got) != 1 {
+		t.Errorf("an operator's new reach is shown as %v, want one change", got)
+	}
 	if list := differences(base, base, identity.UserID.String); list != nil {
 		t.Errorf("equal policies differ in %v", list)
 	}
