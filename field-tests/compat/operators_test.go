@@ -29,7 +29,6 @@ func (s side) operates(t *testing.T, ctx context.Context, want bool) {
 // Every release joins by an invitation that grants operation, carries the list of operators to a
 // node that has no other contact, and takes it for no security group.
 func TestReleasesCarryTheListOfOperators(t *testing.T) {
-	t.Parallel()
 	withEachRelease(t, func(t *testing.T, was, is string) {
 		ctx, cancel := withLimit(t)
 		defer cancel()
