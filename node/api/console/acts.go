@@ -99,7 +99,9 @@ func completeEntry(e warden.Entry, requestBody []byte, keyOpened bool, status in
 		var failed wire.Error
 		_ = json.Unmarshal(out["error"], &failed) // the node wrote this body itself
 		e.Refused = failed.Code
-		if failed.Code == "second_needed" || status != http.StatusUnauthorized && status != http.StatusForbidden && status != http.StatusInternalServerError {
+		prompt := failed.Code == "second_needed" || failed.Code == "type_password" // the page asks, and repeats the request
+		deniedOrFailed := status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusInternalServerError
+		if prompt || !deniedOrFailed {
 			return e, false
 		}
 	}
