@@ -28,7 +28,6 @@ async function load() {
 
 /** One row for each thing to look at, the gravest first. @param {Network} network */
 function attention({ nodes, pushable, update, enrolments, endings }) {
-  const joined = enrolments.filter((e) => e.state === 'waiting');
   const troubled = nodes.map((n) => ({ n, found: problems(n) })).filter((x) => x.found.length > 0);
   const grave = (/** @type {typeof troubled[number]} */ x) => Number(x.found.some((p) => p.tone === 'bad'));
   return [
@@ -36,8 +35,13 @@ function attention({ nodes, pushable, update, enrolments, endings }) {
     update && ['halted', 'unapproved'].includes(update.state) ? row('attend-update', label(update.version), chip(t(`admin.rollout.${update.state}`), 'bad'), '#updates', 'download') : null,
     ...troubled.sort((a, b) => grave(b) - grave(a)).map(({ n, found }) => row(`attend-${n.id}`, named(n.name), found.map((p) => h('span', { class: `problem ${p.tone}` }, p.detail ?? p.words)), () => showNode(n, pushable), 'node')),
     ...endings.map((e) => row(`attend-ending-${e.id}`, named(e.name || e.id), t('admin.ending', { when: fullTime(e.ends) }), '#people', 'expiry')),
-    joined.length > 0 ? row('attend-joined', t('admin.waiting.many', { n: joined.length }), named(joined.map((e) => e.name).join(', ')), '#people', 'people') : null,
   ].filter(Boolean);
+}
+
+/** Newcomers need no attention, because the node confirms them by itself. @param {Network} network */
+function newcomers({ enrolments }) {
+  const names = enrolments.filter((e) => e.state === 'waiting').map((e) => e.name);
+  return names.length > 0 && h('p', h('a', { id: 'newcomers', href: '#people' }, t('admin.waiting.many', { n: names.length })), ' (', named(names.join(', ')), ')');
 }
 
 export function overviewScreen() {
@@ -49,7 +53,7 @@ export function overviewScreen() {
       card(t('admin.nav.nodes'), meshPicture(nodes, network.inReach, (n) => showNode(n, network.pushable)), ask),
       h('div', { class: 'stack' },
         card(t('admin.attention'), rows.length > 0 ? h('ul', { id: 'attention' }, rows) : h('p', { class: 'mark good' }, icon('delivered'), t('admin.attention.none'))),
-        card(t('admin.nav.people'), h('p', { id: 'people-count' }, t('admin.people.count', { n: people.filter((p) => p.state === 'joined').length, all: people.length })),
+        card(t('admin.nav.people'), h('p', { id: 'people-count' }, t('admin.people.count', { n: people.filter((p) => p.state === 'joined').length, all: people.length })), newcomers(network),
           may('issue') ? actions(button(t('admin.invite'), () => inviteOne(people), { id: 'invite-one', kind: 'primary', sign: 'plus' })) : null)));
     const checklist = checklistLink(network.rootHere);
     return network.rootHere ? [checklist, overview] : [overview, checklist];
