@@ -111,8 +111,8 @@ func (h handset) expectNoWarning(who, screen string) {
 const prepareLook = `(async () => {
 	if (window.requests !== undefined) return true;
 	window.requests = 0;
-	// The headless browser refuses notifications. A phone has not been asked yet.
-	Object.defineProperty(Notification, 'permission', { get: () => 'default' });
+	// The headless browser always refuses notifications, which a phone's owner allows.
+	Object.defineProperty(Notification, 'permission', { get: () => 'granted' });
 	const real = window.fetch;
 	window.fetch = (...args) => { window.requests++; return real(...args).finally(() => window.requests--); };
 	const icons = performance.getEntriesByType('resource').find((r) => r.name.endsWith('/lib/icons.mjs'));
