@@ -455,6 +455,8 @@ const (
 	SourceGPS = chat.SourceGPS
 	// SourceMachine means that a program reported a position.
 	SourceMachine = chat.SourceMachine
+	// SourcePhone means that a position comes from the user's own phone or tracker.
+	SourcePhone = chat.SourcePhone
 	// SourceUnknown means that the origin of a position is not known.
 	SourceUnknown = chat.SourceUnknown
 	// StateAtCore means that the core holds a copy of the message.

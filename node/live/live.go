@@ -193,6 +193,7 @@ func (w *Shares) place(user identity.UserID, l chat.LiveShare) (loc chat.Locatio
 		w.mu.Unlock()
 		age := time.Since(f.At)
 		loc, ok = w.locationOf(f, age), known && age <= deviceFreshFor
+		loc.Fix.Source = chat.SourcePhone
 	default:
 		loc, ok = w.here()
 	}

@@ -84,7 +84,7 @@ func agedMessageOf(m chat.Message, now time.Time) atak.Message {
 }
 
 // hows maps a position's source to the "how" attribute of a CoT event.
-var hows = map[chat.Source]string{chat.SourceGPS: "m-g", chat.SourceEntered: "h-e", chat.SourceMachine: "m-p"}
+var hows = map[chat.Source]string{chat.SourceGPS: "m-g", chat.SourcePhone: "m-g", chat.SourceEntered: "h-e", chat.SourceMachine: "m-p"}
 
 // positionOf converts a received location to the bridge's type.
 func positionOf(m chat.Message) atak.Position {

@@ -48,6 +48,7 @@ const (
 	SourceGPS     LocationSource = 1
 	SourceEntered LocationSource = 2 // by a person
 	SourceMachine LocationSource = 3 // worked out by a machine in another way
+	SourcePhone   LocationSource = 4 // the GPS of the user's own phone or tracker, as opposed to a node's receiver
 )
 
 // Bits of the flags.
@@ -97,7 +98,7 @@ func (l Location) check() error {
 		return malformed("location: kind")
 	case l.Latitude < -maxLatitude || l.Latitude > maxLatitude || l.Longitude < -maxLongitude || l.Longitude > maxLongitude:
 		return malformed("location: not on Earth")
-	case l.Source > SourceMachine:
+	case l.Source > SourcePhone:
 		return malformed("location: source")
 	case l.Course >= maxCourse && l.Course != CourseUnknown:
 		return malformed("location: course")
@@ -156,7 +157,7 @@ func ParseLocation(b []byte) (Location, error) {
 		Speed:     binary.BigEndian.Uint16(b[32:]),
 		Note:      string(b[locationSize:]),
 	}
-	if l.Source > SourceMachine {
+	if l.Source > SourcePhone {
 		l.Source = SourceUnknown
 	}
 	return l, l.check()

@@ -35,6 +35,8 @@ const (
 	SourceEntered = content.SourceEntered
 	// SourceMachine means that a program reported a position.
 	SourceMachine = content.SourceMachine
+	// SourcePhone means that a position comes from the user's own phone or tracker.
+	SourcePhone = content.SourcePhone
 )
 
 // MaxCallsign is the longest callsign, in bytes.

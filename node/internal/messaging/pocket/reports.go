@@ -42,7 +42,7 @@ func (c coords) location(at time.Time) (*chat.Location, error) {
 		return unknown
 	}
 	l := &chat.Location{Lat: c.Latitude, Lon: c.Longitude, Live: true, Fix: &chat.Fix{
-		At: at, Source: chat.SourceGPS, AltitudeM: within(c.Altitude, -1000, 30000), CourseDeg: within(c.Heading, 0, 360), SpeedMS: within(c.Speed, 0, 600),
+		At: at, Source: chat.SourcePhone, AltitudeM: within(c.Altitude, -1000, 30000), CourseDeg: within(c.Heading, 0, 360), SpeedMS: within(c.Speed, 0, 600),
 	}}
 	if c.Accuracy > 0 {
 		l.AccuracyM = uint32(math.Ceil(min(c.Accuracy, 1e7)))
