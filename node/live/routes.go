@@ -84,7 +84,7 @@ func Routes(own Position) (t httpd.Table) {
 			"device, which reports with `PUT /v1/locations/live/position`; a fix of the last two minutes is sent. `entered` " +
 			"is the `lat`, `lon` and `accuracy_m` of this request, sent once and valid until the end.\n\n" +
 			"Positions are sent while there is a fresh one and the user's keys are unlocked; after a restart, from the next " +
-			"login. Each replaces the one before. Updates of a position that was read arrive as read. If a share is ended " +
+			"login. Each replaces the one before. Positions arrive as read. If a share is ended " +
 			"early, the last position is sent once more, with an end in the past.",
 	})
 	t.Handle("DELETE /v1/locations/live", httpd.Users, p.stop).Describe(httpd.Doc{
@@ -233,7 +233,7 @@ func LocationView(l *chat.Location, sent time.Time) *wire.Location {
 }
 
 // fixSources gives the API name of each source of a fix. An unknown source has none.
-var fixSources = map[chat.Source]string{chat.SourceGPS: "gps", chat.SourceEntered: "entered", chat.SourceMachine: "machine"}
+var fixSources = map[chat.Source]string{chat.SourceGPS: "gps", chat.SourcePhone: "gps", chat.SourceEntered: "entered", chat.SourceMachine: "machine"}
 
 // liveSources maps the API names to the sources of live shares.
 var liveSources = map[string]chat.LiveSource{"receiver": chat.LiveReceiver, "device": chat.LiveDevice, "entered": chat.LiveEntered}
