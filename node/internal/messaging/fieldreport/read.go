@@ -98,6 +98,7 @@ func symbolOf(r *wire.Report, m chat.Message) *wire.ReportSymbol {
 		life = MaxSymbolLife
 	case r.Form == salute.Name && !strings.HasPrefix(note, observerNote):
 		s.Type = "a-h-G"
+		s.Label = whatWasSeen(r)
 	case r.Form == sitrep.Name:
 		s.Type = "a-f-G"
 	}
@@ -106,4 +107,12 @@ func symbolOf(r *wire.Report, m chat.Message) *wire.ReportSymbol {
 		s.Until = wire.At(m.Expires)
 	}
 	return s
+}
+
+// whatWasSeen labels the hostile symbol of a SALUTE. The reporter's name would pass for the enemy's.
+func whatWasSeen(r *wire.Report) string {
+	const maxRunes = 40
+	detail := cmp.Or(valueOf(r, "Equipment"), valueOf(r, "Unit"), valueOf(r, "Activity"))
+	label := []rune(cmp.Or(strings.Trim(valueOf(r, "Size")+", "+detail, ", "), r.Form))
+	return string(label[:min(len(label), maxRunes)])
 }
