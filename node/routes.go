@@ -29,6 +29,7 @@ import (
 	"outrider/node/internal/joining"
 	"outrider/node/internal/messaging/fetched"
 	"outrider/node/internal/messaging/fieldreport"
+	"outrider/node/internal/messaging/presence"
 	"outrider/node/internal/messaging/textbridge"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/internal/transport/packetradio"
@@ -68,8 +69,10 @@ func (n *member) server() *api.Server {
 	c.Standing = n.hosted.Standing
 	c.Announcements = n.announcements
 	c.Guard, c.Tokens = n.guard, &api.Tokens{Store: n.tokens, Unlock: n.unlockByToken}
+	browsers := new(presence.Browsers)
+	c.BrowserAsked = browsers.Note
 	c.Features = append(c.Features,
-		api.Mount(n.routes()),
+		api.Mount(n.routes(), n.presence(browsers).Routes()),
 		api.Observe(n.activity.Request),
 		api.ServeArrivals(n.chat.Session),
 		api.ServeCameras(n.cameras),

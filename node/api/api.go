@@ -78,6 +78,8 @@ type Config struct {
 	Tokens *Tokens
 	// Announcements lists the credentials that a logged-in user is told of. It may be nil.
 	Announcements func(context.Context, identity.UserID) []wire.Announcement
+	// BrowserAsked is called for each request of a user's browser, even a locked one. It may be nil.
+	BrowserAsked func(identity.UserID)
 	// Position is where the node is; nil while it is enrolling.
 	Position Position
 	// Features add the routes that not every node has: see [Mount] and the Serve functions.

@@ -30,6 +30,7 @@ type callers struct {
 	standing func(identity.UserID) Standing // Config.Standing
 	tokens   *apiTokens                     // nil without Config.Tokens
 	browsers *browsers                      // likewise
+	asked    func(identity.UserID)          // Config.BrowserAsked
 }
 
 // identify looks for a session only where the route has a use for one, because finding it extends its life.
@@ -52,6 +53,9 @@ func (c callers) identify(r *http.Request, route httpd.Route) (httpd.Caller, err
 		return visitor, err
 	}
 	if ses != nil {
+		if _, byCookie := tokenOf(r); byCookie && c.asked != nil {
+			c.asked(ses.id)
+		}
 		user := c.user(ses)
 		user.Kind |= operator
 		if slices.Contains(watchRoutes, route.Pattern) {

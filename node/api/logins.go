@@ -50,7 +50,7 @@ func newLogins(cfg Config) *logins {
 		l.tokens = newAPITokens(*cfg.Tokens, l.sessions, l.hub, l.attempts, l.guard)
 		l.browsers = newBrowsers(l.tokens, l.guard, cfg.Log)
 	}
-	l.callers = callers{sessions: l.sessions, standing: cfg.Standing, tokens: l.tokens, browsers: l.browsers}
+	l.callers = callers{sessions: l.sessions, standing: cfg.Standing, tokens: l.tokens, browsers: l.browsers, asked: cfg.BrowserAsked}
 	return l
 }
 

@@ -19,6 +19,8 @@ type Status struct {
 	Version  string            `json:"version"`
 	Warnings []Warning         `json:"warnings,omitzero"` // only for the operator and logged-in users
 
+	HasAdmin bool `json:"has_admin,omitempty"` // this node holds an admin's key; only for the operator and logged-in users
+
 	Channels     []Channel   `json:"channels,omitempty"`
 	Radios       []Radio     `json:"radios,omitempty"`
 	Silences     []Silence   `json:"silences,omitempty"`

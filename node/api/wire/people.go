@@ -46,3 +46,29 @@ type Trust struct {
 	Fingerprint string `json:"fingerprint"`
 	Verified    *bool  `json:"verified"`
 }
+
+// Roster is the response of GET /v1/roster.
+type Roster struct {
+	People       []RosterEntry `json:"people"` // the silent first
+	SilentAfterS int64         `json:"silent_after_s"`
+}
+
+// A RosterEntry says when a person was last heard, and where.
+type RosterEntry struct {
+	Person
+	Self      bool        `json:"self,omitempty"`
+	State     string      `json:"state"` // silent, heard or untracked
+	LastHeard Time        `json:"last_heard,omitzero"`
+	Phone     string      `json:"phone,omitempty"` // connected or away; empty if unknown
+	Position  Time        `json:"position_time,omitzero"`
+	Node      *RosterNode `json:"node,omitempty"`
+}
+
+// A RosterNode is the node that hosts a person.
+type RosterNode struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Here      bool   `json:"here,omitempty"` // it is this node
+	InReach   bool   `json:"in_reach"`
+	LastHeard Time   `json:"last_heard,omitzero"` // only while it is out of reach
+}

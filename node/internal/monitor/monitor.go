@@ -49,7 +49,7 @@ func (p *Process) Status() status.Status {
 }
 
 func (p *Process) about() status.Status {
-	s := status.Status{Node: p.Home.ID(), Version: p.Version, Uptime: time.Since(p.Started), Locked: true}
+	s := status.Status{Node: p.Home.ID(), Version: p.Version, Uptime: time.Since(p.Started), Locked: true, HasAdmin: p.Home.IsAdmin()}
 	if m := p.Home.Network(); m != nil {
 		s.Network, s.NetworkName = m.ID, m.Name
 	}

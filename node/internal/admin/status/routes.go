@@ -32,7 +32,7 @@ func Routes(node Node, chat httpd.Chat, isOldDevice func(*http.Request) bool) (t
 			"only on the socket, lists the users hosted here; `waiting` counts the bundles that wait for a user to log in.\n\n" +
 			"`failing_dials` lists the nodes (`node`, `name`) that are heard, although dials to them have failed for three " +
 			"minutes. `channels` has one entry for each interface that is used as a shared radio channel. Both are absent " +
-			"when empty. They and `warnings` need the socket or a session.",
+			"when empty. They, `warnings` and `has_admin` (this node holds an admin's key) need the socket or a session.",
 	})
 	t.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers).Describe(httpd.Doc{
 		Summary: "List known peers", Response: wire.Peers{},
@@ -90,6 +90,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 		}
 		out.Warnings = append(wire.Warned(st.Warnings, st.Missing), spaceWarnings(st, r)...)
 		out.Warnings = append(out.Warnings, archiveWarnings(st, operator)...)
+		out.HasAdmin = st.HasAdmin
 		out.Channels = st.Channels
 		out.FailingDials = st.FailingDials
 		out.Gateway = gatewayView(banner.Gateway)

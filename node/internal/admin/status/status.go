@@ -37,6 +37,7 @@ type Status struct {
 	LimitBytes  int64
 	Syncs       uint64 // of the disk by the store, since the start
 	Contacts    int
+	HasAdmin    bool     // this node holds an admin's key
 	Locked      bool     // no user of this node is unlocked
 	Warnings    []string // codes of warnings.go: what the operator must know
 	Missing     uint64   // bytes that must be freed on the disk before new mail is taken

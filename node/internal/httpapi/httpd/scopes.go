@@ -18,7 +18,7 @@ var UserScopes = Scopes{
 		"GET /v1/messages/{id}", "GET /v1/messages/{id}/why", "POST /v1/messages/{id}/read", "POST /v1/read", "POST /v1/fetched",
 		"GET /v1/failures", "GET /v1/alerts", "GET /v1/obligations", "GET /v1/search", "GET /v1/files", "GET /v1/files/{id}",
 		"GET /v1/drawer", "GET /v1/drawer/search", "GET /v1/drawer/files/{id}", "GET /v1/reports", "GET /v1/reports/forms",
-		"GET /v1/users", "GET /v1/rooms", "GET /v1/rooms/{in}", "GET /v1/policy", "GET /v1/status",
+		"GET /v1/users", "GET /v1/roster", "GET /v1/rooms", "GET /v1/rooms/{in}", "GET /v1/policy", "GET /v1/status",
 	},
 	"send": {
 		"POST /v1/messages", "POST /v1/files", "POST /v1/photos", "POST /v1/typing",

@@ -216,7 +216,7 @@ func (s *Service) admit(r *httpd.Request, app, token string) (c client, err erro
 	admitted, err := r.Logins.AdmitApp(r, token, func(who httpd.Caller, id, scope string) error {
 		argument, ok := strings.CutPrefix(scope, app+" ")
 		if !ok {
-			return httpd.Fail(http.StatusForbidden, "out_of_scope", "the token is for another app", "connect this app under More, Phone apps")
+			return httpd.Fail(http.StatusForbidden, "out_of_scope", "the token is for another app", "connect this app under More, Devices, Phone apps")
 		}
 		c = client{who, id, argument, token}
 		return s.allowed(who, app)

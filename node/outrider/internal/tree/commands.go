@@ -37,14 +37,14 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	}
 	group("Set up", nodecmd.InitCmd(a), admincmd.NetworkCmd(a), usercmd.JoinCmd(a), nodecmd.UpCmd(a), nodecmd.DownCmd(a), nodecmd.ConfigCmd(a), nodecmd.PageCmd(a), takcmd.ATAKCmd(a))
 	group("Communicate", usercmd.LoginCmd(a), chatcmd.SendCmd(a), chatcmd.InboxCmd(a), chatcmd.MessageCmd(a), chatcmd.GroupCmd(a), chatcmd.FileCmd(a), chatcmd.LocationCmd(a))
-	group("Monitor", nodecmd.StatusCmd(a), nodecmd.PeersCmd(a), fleetcmd.PingCmd(a), nodecmd.LogsCmd(a), nodecmd.DoctorCmd(a))
+	group("Monitor", nodecmd.StatusCmd(a), usercmd.RosterCmd(a), fleetcmd.PingCmd(a), nodecmd.LogsCmd(a), nodecmd.DoctorCmd(a))
 	group("Administer", usercmd.UserCmd(a), fleetcmd.NodesCmd(a), policycmd.PolicyCmd(a), fleetcmd.UpdateCmd(a), backupcmd.BackupCmd(a))
 	setup := nodecmd.SetupCmd(a)
 	setup.AddCommand(imagecmd.ImageCmd(a))
 	root.AddCommand(
 		admincmd.AdminCmd(a), admincmd.AdmitCmd(a), archivecmd.ArchiveCmd(a), cameracmd.CameraCmd(a), carrycmd.CarryCmd(a), nodecmd.ClockCmd(a), completionCmd(a), corecmd.CoreCmd(a), nodecmd.DestroyCmd(a),
 		exitCodesCmd(a), nodecmd.WiFiCmd(a), admincmd.FederationCmd(a), chatcmd.FormCmd(a), usercmd.LockCmd(a), usercmd.LogoutCmd(a), manCmd(a), mapcmd.MapCmd(a), mapcmd.ObjectCmd(a), chatcmd.ObligationCmd(a), openCmd(a),
-		chatcmd.PhotoCmd(a), radiocmd.RadioCmd(a), nodecmd.ReportCmd(a), backupcmd.RestoreCmd(a), admincmd.RevokeCmd(a), chatcmd.RoomCmd(a), chatcmd.SavedCmd(a), radiocmd.SilentCmd(a), simcmd.SimCmd(a), nodecmd.TopCmd(a),
+		nodecmd.PeersCmd(a), chatcmd.PhotoCmd(a), radiocmd.RadioCmd(a), nodecmd.ReportCmd(a), backupcmd.RestoreCmd(a), admincmd.RevokeCmd(a), chatcmd.RoomCmd(a), chatcmd.SavedCmd(a), radiocmd.SilentCmd(a), simcmd.SimCmd(a), nodecmd.TopCmd(a),
 		nodecmd.HotspotCmd(a), setup, versionCmd(a), usercmd.WhoamiCmd(a),
 	)
 	root.AddCommand(storagecmd.StorageCmd(a))

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"io"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -121,7 +122,7 @@ func prepare(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
-				return &cli.Failure{Exit: cli.ExitUsage, Code: "usage", Message: err.Error(),
+				return &cli.Failure{Exit: cli.ExitUsage, Code: "usage", Message: argumentProblem(cmd, err),
 					Hint: "usage: " + cmd.UseLine(), Next: cmd.CommandPath() + " --help"}
 			}
 			return nil
@@ -130,4 +131,13 @@ func prepare(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		prepare(c)
 	}
+}
+
+// argumentProblem replaces cobra's "requires at least 2 arg(s)" with the arguments' names.
+func argumentProblem(cmd *cobra.Command, err error) string {
+	_, wanted, named := strings.Cut(cmd.Use, " ")
+	if !named || !strings.Contains(err.Error(), "arg(s)") {
+		return err.Error()
+	}
+	return cmd.CommandPath() + " takes " + wanted
 }

@@ -5,7 +5,6 @@ package usercmd
 import (
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +39,7 @@ Users whose key has changed are listed below, with the command to verify it.`,
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/users", nil, &out, func() {
 				rows := [][]string{}
 				for _, p := range out.Users {
-					rows = append(rows, []string{p.Name, p.ID, whereText(p), keysText(p), strconv.Itoa(p.Devices), seenText(p, a.NodeNow())})
+					rows = append(rows, []string{p.Name, p.ID, whereText(p), keysText(p), strconv.Itoa(p.Devices), agoText(p.LastSeen, a.NodeNow())})
 				}
 				a.TableOr("nobody known yet", []string{"NAME", "ID", "WHERE", "KEYS", "DEVICES", "LAST SEEN"}, rows)
 				for _, p := range out.Users {
@@ -59,13 +58,6 @@ func whereText(p wire.User) string {
 		return "this node"
 	}
 	return "elsewhere"
-}
-
-func seenText(p wire.User, now time.Time) string {
-	if p.LastSeen.IsZero() {
-		return "-"
-	}
-	return cli.Age(now.Sub(p.LastSeen.Time)) + " ago"
 }
 
 func keysText(p wire.User) string {
