@@ -86,7 +86,7 @@ receiver has a fix. "outrider form fields" lists the fields.`,
 				}
 				in.Fields[label] = answer
 			}
-			return post(cmd.Context(), a, "/v1/reports", flags, in)
+			return postTo(cmd.Context(), a, "/v1/reports", flags, &in.Draft, &in)
 		},
 	}
 	flags.add(c)

@@ -100,7 +100,7 @@ func shareLocation(ctx context.Context, a *cli.App, args []string, f shareFlags)
 		}
 		in.Lat, in.Lon, in.AccuracyM = p.Lat, p.Lon, p.AccuracyM
 	}
-	if err := post(ctx, a, "/v1/locations", f.send, in); err != nil || own || a.JSON {
+	if err := postTo(ctx, a, "/v1/locations", f.send, &in.Draft, &in); err != nil || own || a.JSON {
 		return err
 	}
 	readBack(ctx, a, *in.Lat, *in.Lon)

@@ -109,9 +109,9 @@ func SendCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "send TO TEXT...",
 		Short: "Send a text message",
-		Long: `Send writes a text message. TO is a user's name or id, group:TITLE, room:TITLE,
-or the field "in" from "outrider inbox list --json". With - for TEXT it reads
-standard input.
+		Long: `Send writes a text message. TO is a user's name or id, the title of a group or
+room, or the field "in" from "outrider inbox list --json". If a user has the
+same name as a room, write room:TITLE. With - for TEXT it reads standard input.
 
 It returns once the message is on this node's disk. Delivery then continues
 automatically, even after a power cut. If the recipient's keys have not arrived
@@ -143,7 +143,8 @@ func sendText(ctx context.Context, a *cli.App, to string, words []string, f text
 	if f.preview {
 		text = withPreview(ctx, a, text)
 	}
-	return post(ctx, a, "/v1/messages", f.sendFlags, wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS, ReplyTo: f.replyTo, AskAck: f.askAck})
+	in := wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS, ReplyTo: f.replyTo, AskAck: f.askAck}
+	return postTo(ctx, a, "/v1/messages", f.sendFlags, &in.Draft, &in)
 }
 
 // withPreview adds a preview to a text. For want of one no message stays unsent.
@@ -205,6 +206,12 @@ func draftTo(to, precedence string, ttlS int64) wire.Draft {
 // post sends something and prints what became of it; f names the act and the
 // time that was asked for.
 func post(ctx context.Context, a *cli.App, path string, f sendFlags, in any) error {
+	return postTo(ctx, a, path, f, new(wire.Draft), in)
+}
+
+// postTo is post for a request that contains the draft. A name that no person has is tried as
+// the title of a group or room.
+func postTo(ctx context.Context, a *cli.App, path string, f sendFlags, draft *wire.Draft, in any) error {
 	var m wire.Message
 	c, err := a.Client()
 	if err != nil {
@@ -212,15 +219,26 @@ func post(ctx context.Context, a *cli.App, path string, f sendFlags, in any) err
 	}
 	archiveNotice(ctx, a, c)
 	var raw json.RawMessage
-	err = c.SendOnce(ctx, f.once, func() (err error) {
+	send := func() (err error) {
 		raw, err = c.Call(ctx, http.MethodPost, path, in, &m)
 		return err
-	})
+	}
+	err = c.SendOnce(ctx, f.once, send)
+	byTitle := draft.To != "" && cli.HasCode(err, "not_found")
+	if byTitle {
+		draft.To, draft.In = "", "room:"+draft.To
+		if roomErr := c.SendOnce(ctx, f.once, send); !cli.HasCode(roomErr, "not_found") {
+			err = roomErr
+		}
+	}
 	if err != nil {
 		return err
 	}
 	return a.Answer(raw, func() {
 		ShowSent(a, m)
+		if byTitle {
+			a.Printf("  to everybody in %s\n", cli.Clean(m.To.Name))
+		}
 		cutText(a, m, f)
 		a.KeyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
 	})

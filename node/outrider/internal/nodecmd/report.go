@@ -29,7 +29,9 @@ func ReportCmd(a *cli.App) *cobra.Command {
 recent log lines, the last crash's stack traces and system information. It
 contains no keys, messages or positions. User names and personal paths are
 redacted, as are IP addresses and host names unless --addresses is given. The
-node need not be running. Review the file before sharing it.`,
+node need not be running. Review the file before sharing it.
+
+For a MEDEVAC, SALUTE or SITREP, see "outrider form".`,
 		Example:     "  outrider report\n  outrider report --to /media/usb",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitMissing, cli.ExitSetup),

@@ -43,7 +43,7 @@ valid for 15 minutes, and port 8446 is open only during that time.
 
 First import the trust package into the client; it contains no secret and is the
 same for everyone. Then open the link, or type the name and password. Users can
-also do this themselves in the web app, under More.`,
+also do this themselves in the web app, under More, Devices.`,
 		Example:     "  outrider atak invite alice --trust trust.zip",
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitMissing, cli.ExitRefused, cli.ExitConflict, cli.ExitBusy),
