@@ -10,6 +10,8 @@ import { conversationIn } from '../model.mjs';
 import { answerPanel } from '../obligations/answer.mjs';
 import { formatBearing } from '../place/bearing.mjs';
 import { reportLink } from '../report/onmap.mjs';
+import { roster } from '../roster/list.mjs';
+import { heardMark } from '../roster/words.mjs';
 import { aged, ageNote, nameText } from '../ui/parts.mjs';
 import { ROLES, SIDES } from './form.mjs';
 import { bearingTo, way } from './geometry.mjs';
@@ -53,8 +55,9 @@ function personLines(thing, selected, actions) {
   const l = thing.message.location;
   const until = Date.parse(l.live_until);
   const moving = thing.course === undefined ? null : joinWithDots(t('map.course', { course: formatBearing(thing.course, thing, now()) }), l.speed_ms > 0 && `${number(l.speed_ms * 3.6, { maximumFractionDigits: 0 })}\u00a0km/h`);
+  const entry = roster.entries.get(thing.message.from.id);
   return [
-    h('p', { class: 'quiet' }, joinWithDots(h('span', { class: 'mgrs' }, toMGRS(thing.lat, thing.lon)), moving, Number.isFinite(until) && thing.status !== 'ended' && t('map.until', { time: clock(until) }))),
+    h('p', { class: 'quiet' }, joinWithDots(h('span', { class: 'mgrs' }, toMGRS(thing.lat, thing.lon)), entry?.state === 'silent' && heardMark(entry), moving, Number.isFinite(until) && thing.status !== 'ended' && t('map.until', { time: clock(until) }))),
     l.note ? h('p', { class: 'note', dir: 'auto' }, text.label(l.note, 200)) : null,
     selected ? [
       h('p', { class: 'quiet' }, joinWithDots(formatLatLon(thing.lat, thing.lon), thing.accuracy && t('position.accuracy', { m: number(Math.round(thing.accuracy)) }),
@@ -93,7 +96,7 @@ export function card(thing, own, selected, actions) {
   const status = freshness !== 'recent' && h('span', { class: freshness === 'live' ? 'is-fresh' : 'is-old' }, t(`position.is.${freshness}`));
   const source = thing.message ?? thing.object;
   const age = thing.time && aged(thing.time, (time) => (thing.object?.fix_time ? t('position.fixed', { ago: ago(time) }) : ago(time)));
-  return h('li', { class: `card ${thing.object ? 'object-card' : 'place-card'} is-${thing.kind}${thing.old ? ' old' : ''}${selected ? ' chosen' : ''}` },
+  return h('li', { class: `card ${thing.object ? 'object-card' : 'place-card'} is-${thing.kind}${thing.alarm ? ` alarm-${thing.alarm}` : ''}${thing.old ? ' old' : ''}${selected ? ' chosen' : ''}` },
     h('button', { type: 'button', class: 'place-row', 'data-focus': 'show', 'aria-pressed': String(selected), onclick: () => actions.show(thing) }, sign,
       h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, thing.name), ' ', h('span', { class: 'quiet' }, joinWithDots(thing.object && (thing.object.layer ?? kindText(thing)), status, age, source?.may_be_old && ageNote(source)))), ' ', own && !thing.unplaced ? distanceAndBearing(own, thing) : null),
     thing.object ? objectLines(thing, selected, actions) : personLines(thing, selected, actions),

@@ -10,6 +10,7 @@ import { state } from '../model.mjs';
 import { follow, here } from '../place/emergency.mjs';
 import { readNear } from '../place/grids.mjs';
 import { reportButton } from '../report/open.mjs';
+import { everybodyTitle, isEverybody } from '../report/everybody.mjs';
 import { choice, dialog, errorText, nameText } from '../ui/parts.mjs';
 import { confirm, errorLine, key, say } from './keys.mjs';
 import { signOf } from './marks.mjs';
@@ -133,11 +134,12 @@ function appearance(o, onNineLine) {
  * @type {(o: any, submit: HTMLElement, everybody?: boolean) => HTMLElement[]}
  */
 export function recipientFields(o, submit, everybody = true) {
-  const chats = /** @type {any[]} */ (state.conversations ?? []).filter((c) => c.in && c.with?.name);
+  const chats = /** @type {any[]} */ (state.conversations ?? []).filter((c) => c.in && c.with?.name && !(everybody && isEverybody(c)));
+  const everybodyName = nameText({ name: everybodyTitle() ?? t('map.everybody') });
   const choose = (/** @type {string} */ to) => {
     const chat = chats.find((c) => c.in === to);
     o.to = chat ? to : everybody ? EVERYBODY : '';
-    replace(submit, h('span', t(o.kind === 'emergency' ? 'map.raise' : 'map.share_object', { name: chat ? nameText(chat.with) : everybody ? t('map.everybody') : '…' })));
+    replace(submit, h('span', t(o.kind === 'emergency' ? 'map.raise' : 'map.share_object', { name: chat ? nameText(chat.with) : everybody ? everybodyName : '…' })));
   };
   choose(o.to ?? (o.kind === 'emergency' ? EVERYBODY : look.to));
   const choices = h('div');
@@ -145,7 +147,7 @@ export function recipientFields(o, submit, everybody = true) {
     const matching = chats.filter((c) => text.sameness(c.with.name).includes(text.sameness(find.value))).slice(0, MAX_LISTED_CHATS);
     // the selected chat is always listed
     const offered = [...new Set([...chats.filter((c) => c.in === o.to), ...matching])];
-    replace(choices, choice(t('map.for_whom'), 'object-to', [...everybody ? [{ value: EVERYBODY, label: t('map.everybody') }] : [], ...offered.map((c) => ({ value: c.in, label: h('bdi', nameText(c.with)) }))], o.to, choose));
+    replace(choices, choice(t('map.for_whom'), 'object-to', [...everybody ? [{ value: EVERYBODY, label: h('bdi', everybodyName) }] : [], ...offered.map((c) => ({ value: c.in, label: h('bdi', nameText(c.with)) }))], o.to, choose));
   };
   const find = h('input', { type: 'search', 'aria-label': t('map.find_chat'), placeholder: t('map.find_chat'), autocomplete: 'off', maxlength: 100, hidden: chats.length <= MAX_LISTED_CHATS, oninput: paint });
   paint();

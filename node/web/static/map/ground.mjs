@@ -28,6 +28,8 @@ const PAN = 0.25; // the fraction of the view that an arrow key pans
 const NUDGE = 0.02; // the same with Shift
 const MAX_LIVE_THINGS = 60; // with more in view, redrawing at each pointer move is too slow
 const SETTLE_MS = 150;
+const CLOSEST_FIT = 1; // metres per pixel
+const CONTROLS = '.map-tools, .map-where, .map-cut, .map-news, .map-talk';
 
 /**
  * Returns the places that bring a map file into view: its centre and corners. The centre's field
@@ -38,6 +40,12 @@ const SETTLE_MS = 150;
 export function cornersOf({ bounds: [west, south, east, north], kind, min_zoom: zoom }) {
   const lat = (south + north) / 2;
   return [{ lat, lon: (west + east) / 2, widest: kind === 'layer' ? 0 : (EQUATOR * Math.cos(lat * RAD)) / (kind === 'raster' ? 256 : 520) / 2 ** zoom }, { lat: south, lon: west + 1e-6 }, { lat: north, lon: east - 1e-6 }];
+}
+
+/** Returns the id of a thing in a crowd, so that repeated taps go through all. @param {Thing[]} crowd */
+function nextAfterChosen(crowd) {
+  const ids = crowd.map((m) => m.id).sort();
+  return ids.find((id) => id > look.chosen) ?? ids[0];
 }
 
 export class Ground {
@@ -71,6 +79,8 @@ export class Ground {
    * @type {Frame | null}
    */
   #crowdedFrame = null;
+  /** The things of each crowd, by the id of its mark. @type {Map<string, Thing[]>} */
+  #crowds = new Map();
   #redrawTimer = 0;
   #resizeObserver;
   #world = new World();
@@ -88,7 +98,12 @@ export class Ground {
     };
     gestures(this.canvas, {
       carry: (from, to, by) => this.#panAndZoom(from, to, by, true),
-      tap: ([x, y], mark) => { if (this.frame) handlers.tap(this.frame.ground(x, y), mark); },
+      tap: ([x, y], mark) => {
+        if (!this.frame) return;
+        const crowd = this.#crowds.get(mark);
+        if (!crowd) handlers.tap(this.frame.ground(x, y), mark);
+        else if (!this.#zoomTo(crowd)) handlers.tap(this.frame.ground(x, y), nextAfterChosen(crowd));
+      },
       holding: (at) => replace(this.#holdRing, at && svg('circle', { class: 'hold-ring', cx: at[0], cy: at[1], r: 44 })),
       hold: ([x, y]) => { if (this.frame) handlers.hold(this.frame.ground(x, y)); },
       pull: (handle, [x, y]) => { if (this.frame) handlers.pull(handle, this.frame.ground(x, y)); },
@@ -132,6 +147,21 @@ export class Ground {
     this.#followScale = 0;
     look.view = null;
     this.draw();
+  }
+
+  /** Fits a crowd into the view. Returns false if it is in view, and as large as it gets. @param {Thing[]} crowd */
+  #zoomTo(crowd) {
+    const f = /** @type {Frame} */ (this.frame);
+    const [x, y] = f.place(crowd[0].lat, crowd[0].lon);
+    const inView = x > 0 && y > 0 && x < f.width && y < f.height;
+    if (inView && this.#fit(crowd, 1).scale > f.scale * 0.9) return false;
+    this.show(crowd);
+    return true;
+  }
+
+  /** Returns the rectangles of what floats on the map. */
+  #controls() {
+    return [.../** @type {NodeListOf<HTMLElement>} */ (this.el.querySelectorAll(CONTROLS))].filter((el) => el.offsetWidth).map((el) => ({ x: el.offsetLeft, y: el.offsetTop, w: el.offsetWidth, h: el.offsetHeight }));
   }
 
   /** Freezes the view, so that new positions do not move it. */
@@ -185,7 +215,7 @@ export class Ground {
   #fitted() {
     const { own, things, files, waypoint } = this.#scene;
     const all = [...(own ? [own] : []), ...things];
-    const fresh = all.filter((m) => !m.old && !m.object?.layer);
+    const fresh = all.filter((m) => !m.old && (!m.object?.layer || m.object.report));
     /** @type {(Place & {widest?: number})[]} */
     const places = this.#placesToFit ?? (this.#fitsLeg && waypoint && own ? [own, waypoint] : null) ?? (all.length ? (fresh.length ? fresh : all).slice(0, 1000).flatMap((m) => thinned(m.outline ?? [m], 12)) : files.slice(0, 1).flatMap(cornersOf));
     if (!places.length) return this.#frameAt({ lat: 25, lon: 10 }, Infinity);
@@ -204,7 +234,7 @@ export class Ground {
     const center = f.ground((x0 + x1) / 2, (y0 + y1) / 2);
     const stretch = f.zoom === undefined ? 1 : Math.cos(center.lat * RAD) / Math.cos(f.center.lat * RAD);
     const scale = trialScale * stretch * Math.max((x1 - x0) / Math.max(60, f.width - marginX), (y1 - y0) / Math.max(60, f.height - marginY));
-    return this.#frameAt(center, Math.min(places[0].widest || Infinity, Math.max(scale, places.length > 1 ? 1 : 3)));
+    return this.#frameAt(center, Math.min(places[0].widest || Infinity, Math.max(scale, places.length > 1 ? CLOSEST_FIT : 3)));
   }
 
   /** @param {Scene} scene */
@@ -223,7 +253,8 @@ export class Ground {
     const target = scene.waypoint ?? chosen;
     const measured = target && own && !sketch;
     const drawings = drawingsOf(f, shown, look.chosen);
-    const marks = marksOf(f, shown, look.chosen, measured && !scene.waypoint ? wayRoom(f, own, target) : []);
+    const marks = marksOf(f, shown, look.chosen, measured && !scene.waypoint ? wayRoom(f, own, target) : [], things.some((m) => m.alarm) ? this.#controls() : []);
+    this.#crowds = marks.crowds;
     replace(this.#things, drawings.drawn, tracksOf(f, tracks), measured && wayLine(f, own, target), scene.waypoint && waypointRing(f, scene.waypoint), marks.drawn, sketch?.picture(f));
     replace(this.#truncationNote, Math.max(drawings.of, marks.of) > MOST_MARKS && t('map.cut'));
     this.#svgRoot.setAttribute('aria-label', t('map.picture', { n: things.length }));

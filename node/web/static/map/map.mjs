@@ -12,8 +12,10 @@ import { here } from '../place/emergency.mjs';
 import { complete } from '../place/grids.mjs';
 import { dismissNews } from '../place/news.mjs';
 import { keepCurrent, locate, own as mine, rescuePlace } from '../place/own.mjs';
+import { loadEverybody } from '../report/everybody.mjs';
 import { prepareReports } from '../report/words.mjs';
-import { announce, emptyState, errorText, placeModules, styles } from '../ui/parts.mjs';
+import { followRoster, placeInRoster, roster, silentCount } from '../roster/list.mjs';
+import { announce, emptyState, errorText, placeModules, screenModules, styles } from '../ui/parts.mjs';
 import { card } from './cards.mjs';
 import { askToUse, layersDialog, why } from './files.mjs';
 import { chooseKind, objectForm, remove, save } from './form.mjs';
@@ -29,7 +31,7 @@ import { Sheet } from './sheet.mjs';
 import { Sketch } from './sketch.mjs';
 import { symbolsLook, waiting } from './symbols.mjs';
 import { addTalkButton } from './talk.mjs';
-import { forgetLook, look, objectThing, ownThing, personKey, Things } from './things.mjs';
+import { byUrgency, forgetLook, look, objectThing, ownThing, personKey, Things } from './things.mjs';
 
 /**
  * @typedef {import('./things.mjs').Thing} Thing
@@ -40,7 +42,7 @@ const PAGE_SIZE = 50; // cards per list at first, and added by each press of Mor
 const MIN_CARDS_FOR_SEARCH = 8;
 
 /** Loads the map's translations and style sheets. */
-export const prepare = () => Promise.all([placeModules(), prepareReports(), addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname),
+export const prepare = () => Promise.all([placeModules(), screenModules(), prepareReports(), addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname),
   styles('navigate-styles', new URL('./navigate.css', import.meta.url).pathname)]);
 
 /** @type {Screen | null} */
@@ -71,6 +73,9 @@ function onMap(action) {
  * @param {any} m
  */
 export const showMessage = (m) => onMap((screen) => screen.showMessage(m));
+
+/** Shows a user's newest position. @param {string} user */
+export const showPerson = (user) => onMap((screen) => screen.showPerson(user));
 
 /** Shows a shared object. @param {any} o */
 export const showObject = (o) => onMap((screen) => screen.showObject(o));
@@ -114,6 +119,7 @@ class Screen {
   #hint = h('p', { class: 'sketch-words', role: 'status' });
   #failureNotice = h('div', { class: 'map-trouble', role: 'status' });
   #own = h('div', { class: 'map-own' });
+  #silent = h('a', { class: 'map-silent', id: 'map-silent', href: '#/people', hidden: true });
   #note = h('div', { class: 'map-note' });
   #search = h('input', { type: 'search', id: 'map-find', 'aria-label': t('map.find'), placeholder: t('map.find'), autocomplete: 'off', maxlength: 100, hidden: true, oninput: () => this.paint() });
   #more = key('down_small', t('map.more'), () => { this.#cardLimit += PAGE_SIZE; this.paint(); }, { hidden: true });
@@ -146,14 +152,15 @@ class Screen {
       this.#setSketch(null);
     } }, h(beside ? 'h2' : 'h1', { class: 'vh' }, t('map.title')),
     h('div', { class: 'map-split' }, this.#navigation.el, this.ground.el, this.#bar,
-      h('div', { class: 'map-side' }, this.#lists[0], this.#failureNotice, this.#search, this.#lists[1], this.#own, this.#note, this.#lists.slice(2), this.#more)));
+      h('div', { class: 'map-side' }, this.#lists[0], this.#failureNotice, this.#silent, this.#search, this.#lists[1], this.#own, this.#note, this.#lists.slice(2), this.#more)));
     this.ground.el.append(this.#news.el);
     this.#sheet = new Sheet(this.el, this.#bar);
     const themes = new MutationObserver(() => this.paint());
     themes.observe(document.documentElement, { attributeFilter: ['data-theme'] });
     waiting.add(schedulePaint);
     const unsubscribe = model.listen((/** @type {string} */ type) => { if (type === 'reset') this.#retry(); });
-    this.#cleanups = [unsubscribe, model.on(['own', 'map-news', 'map-layers'], schedulePaint), followShared(), () => this.#navigation.leave(), keepCurrent(), addTalkButton(this.ground.el), () => themes.disconnect(), () => waiting.delete(schedulePaint), () => clearTimeout(this.#paintTimer), () => this.things.leave(), () => this.ground.leave()];
+    this.#cleanups = [unsubscribe, model.on(['own', 'map-news', 'map-layers'], schedulePaint), followShared(), followRoster(), () => this.#navigation.leave(), keepCurrent(), addTalkButton(this.ground.el), () => themes.disconnect(), () => waiting.delete(schedulePaint), () => clearTimeout(this.#paintTimer), () => this.things.leave(), () => this.ground.leave()];
+    loadEverybody();
     this.#paintBar();
     schedulePaint();
   }
@@ -176,6 +183,13 @@ class Screen {
   showMessage(m) {
     this.things.pinned = m;
     this.#show(/** @type {Thing} */ (this.things.people().find((x) => x.id === personKey(m))));
+  }
+
+  /** @param {string} user */
+  async showPerson(user) {
+    await this.things.loading;
+    const found = this.things.people().find((m) => m.message.from.id === user);
+    if (found) this.#show(found);
   }
 
   /** @param {any} o */
@@ -348,13 +362,14 @@ class Screen {
     clearTimeout(this.#paintTimer);
     this.#paintTimer = 0;
     const own = ownThing();
-    const people = this.things.people();
+    const people = this.things.people().sort((a, b) => placeInRoster(a.message.from.id) - placeInRoster(b.message.from.id));
     const objects = this.things.objects();
     const layers = shownLayers(this.things.files, now(), () => model.changed('map-layers'));
     const shapes = [this.#grid ?? [], ...layers.map(shapesOf)].flat();
     const count = people.length + objects.length + shapes.length;
     const failed = this.#baseMapFailed || layers.some((l) => l.failed);
-    const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency'), shapes];
+    const isAlarm = (/** @type {Thing} */ m) => m.kind === 'emergency' || m.alarm;
+    const groups = [objects.filter(isAlarm).sort(byUrgency), people, objects.filter((m) => !isAlarm(m)), shapes];
     const placed = groups.flat().filter((m) => !m.unplaced);
     const waypoint = this.#navigation.paint(placed, this.things.loaded && !layers.some((l) => l.loading));
     this.el.classList.toggle('navigating', !this.#navigation.el.hidden);
@@ -373,7 +388,7 @@ class Screen {
       this.#more.hidden &&= shown.length === found.length;
       this.#lists[i].hidden = shown.length === 0;
       reconcile(this.#lists[i].lastChild, shown, (/** @type {Thing} */ m) => m.id,
-        (/** @type {Thing} */ m) => JSON.stringify([m.object?.layer ? [m.name, m.lat, m.lon] : m.message ?? m.object, m.old, m.status, m.course, m.id === look.chosen, own?.lat.toFixed(4), own?.lon.toFixed(4), currentLanguage(), bearings, m.type && symbolsLook()]),
+        (/** @type {Thing} */ m) => JSON.stringify([m.object?.layer ? [m.name, m.lat, m.lon] : m.message ?? m.object, m.old, m.alarm, m.status, m.course, heardState(m), m.id === look.chosen, own?.lat.toFixed(4), own?.lon.toFixed(4), currentLanguage(), bearings, m.type && symbolsLook()]),
         (/** @type {Thing} */ m) => card(m, own, m.id === look.chosen, this.#cardActions));
     });
     if (this.#scrollToChosen && this.el.isConnected && this.things.places) {
@@ -387,12 +402,20 @@ class Screen {
    * @param {number} count @param {boolean} failed
    */
   #paintNotes(count, failed) {
+    this.#silent.hidden = silentCount() === 0;
+    replaceIfChanged(this.#silent, [icon('silent'), h('span', t('roster.summary', { count: silentCount(), all: roster.entries.size })), icon('back', 'onward')]);
     replaceIfChanged(this.#own, [ownCard(() => this.paint()), sharesCard()]);
     replaceIfChanged(this.#failureNotice, failed ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => this.#retry(), { id: 'map-again' })] : []);
     if (this.things.unreachable) replaceIfChanged(this.#note, [h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t('map.unreachable')))]);
     else if (this.things.places === null) replaceIfChanged(this.#note, [h('p', { class: 'empty' }, t('chats.loading'))]);
     else replaceIfChanged(this.#note, count ? [] : [emptyState('map', t('map.empty_title'), t('map.empty'))]);
   }
+}
+
+/** Returns the part of a person's roster entry that their card shows. @param {Thing} m */
+function heardState(m) {
+  const entry = roster.entries.get(m.message?.from.id);
+  return entry?.state === 'silent' && [entry.last_heard];
 }
 
 /** @type {WeakMap<HTMLElement, string>} */

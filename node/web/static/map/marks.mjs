@@ -3,10 +3,11 @@
 // depends on colour alone. A Thing is a person or an object. A mark is the symbol of a thing at one
 // point, and a drawing is a line, area, circle or route.
 import { svg } from '../lib/dom.mjs';
-import { now, span } from '../lib/i18n.mjs';
+import { now, number, span, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
 import { nameText, tone } from '../ui/parts.mjs';
 import { reportSign } from '../report/icons.mjs';
+import { commonName, crowdsOf, freePlace } from './crowds.mjs';
 import { ahead, RAD, way, wayText } from './geometry.mjs';
 import { initials } from './initials.mjs';
 import { pathOf } from './mercator.mjs';
@@ -17,12 +18,18 @@ import { symbolOf } from './symbols.mjs';
  * @typedef {import('./mercator.mjs').Frame} Frame
  * @typedef {import('./things.mjs').Thing} Thing
  * @typedef {{drawn: any[], of: number}} Part the drawn elements, and the number of things in view, drawn or not
- * @typedef {{x: number, y: number, w: number, h: number}} Room a rectangle that a label or control occupies, in pixels
+ * @typedef {import('./crowds.mjs').Room} Room
+ * @typedef {import('./crowds.mjs').Point} Point
+ * @typedef {object} Sign what is drawn at one place
+ * @property {Thing[]} things one, or a crowd with the most urgent first
+ * @property {Point} at where it is drawn
+ * @property {Point} place where its things are
+ * @property {boolean} beyond the place is out of view, and the sign points to it
  */
 
 export const MOST_MARKS = 300; // limit for marks, and again for drawings; the list shows all
 const MAX_TOTAL_POINTS = 12000; // across all drawings in view
-const MAX_ARROWS = 30;
+const MAX_LABEL = 24; // characters
 const LABEL_H = 16;
 const LEGEND_H = 68; // covered by the scale and the north arrow, at the bottom
 const BUTTON_AREA = { w: 72, h: 260 }; // covered by the map's buttons, top right
@@ -39,7 +46,7 @@ const disjoint = (a, b) => a.x + a.w < b.x || b.x + b.w < a.x || a.y + a.h < b.y
 export const colourOf = (v) => (typeof v === 'string' && /^#[0-9a-f]{6}([0-9a-f]{2})?$/i.test(v) ? v : null);
 
 /** @type {(m: Thing, chosen: string) => string} */
-const classOf = (m, chosen) => `${m.object ? 'object-mark' : 'place-mark'} is-${m.kind}${m.kind === 'own' ? ' own' : ''}${m.old ? ' old' : ''}${m.id === chosen ? ' chosen' : ''}`;
+const classOf = (m, chosen) => `${m.object ? 'object-mark' : 'place-mark'} is-${m.kind}${m.kind === 'own' ? ' own' : ''}${m.alarm ? ` alarm-${m.alarm}` : ''}${m.old ? ' old' : ''}${m.id === chosen ? ' chosen' : ''}`;
 
 /**
  * Returns a thing's symbol, centred on (0, 0). Without a military symbol, the user is a disc in a
@@ -64,23 +71,32 @@ const personSign = (person, live) => svg('g', { class: `mark-person ${tone(perso
   svg('text', { class: 'symbol-text', y: 4, 'text-anchor': 'middle' }, initials(nameText(person))));
 
 /**
- * Returns a mark's label: its name and, for people and emergencies, its age if that is a minute or
- * more.
+ * Returns a mark's label: its name and, for people and alarms, its age if that is a minute or more.
  * @param {Thing} m
  */
 function labelOf(m) {
+  if (m.object?.layer && !m.object.label) return '';
   const seconds = (now() - Date.parse(m.time)) / 1000;
-  return text.label(m.name, 20) + ((m.message || m.kind === 'own' || m.kind === 'emergency') && seconds >= 60 ? `\u200e · ${span(seconds).replace(/[\u2068\u2069]/g, '')}` : '');
+  const aging = m.message || m.kind === 'own' || m.kind === 'emergency' || m.alarm;
+  const age = aging && seconds >= 60 ? span(seconds).replace(/[\u2068\u2069]/g, '') : '';
+  return [text.label(m.name, MAX_LABEL), m.alarm === 'taken' ? t('map.taken') : age].filter(Boolean).join('\u200e · ');
+}
+
+/** @param {Thing[]} things */
+function crowdLabel(things) {
+  const names = things.map((m) => m.name);
+  const common = isHostile(things[0]) ? '' : commonName(names);
+  if (common || !labelOf(things[0])) return text.label(common, MAX_LABEL);
+  return text.label(names.length === 2 ? names.join(' / ') : `${names[0]}, …`, MAX_LABEL);
 }
 
 /**
  * Places a label on a free side of its mark, or returns null if no side is free. If `force` is
  * true, the label may overlap other labels.
- * @type {(f: Frame, m: Thing, x: number, y: number, gap: number, occupied: Room[], force: boolean) => any}
+ * @type {(f: Frame, m: Thing, words: string, at: Point, gap: number, occupied: Room[], force: boolean) => any}
  */
-function placeLabel(frame, m, x, y, gap, occupied, force) {
-  if (m.object?.layer && !m.object.label) return null;
-  const words = labelOf(m);
+function placeLabel(frame, m, words, { x, y }, gap, occupied, force) {
+  if (!words) return null;
   const w = textWidth(words);
   const sides = [
     { x: x + gap, y: y - 8, anchor: 'start', tx: gap + 1 }, { x: x - gap - w, y: y - 8, anchor: 'end', tx: -gap - 1 },
@@ -100,54 +116,135 @@ function placeLabel(frame, m, x, y, gap, occupied, force) {
  */
 const angleBetween = (a, b) => (Math.atan2(b[0] - a[0], a[1] - b[1]) / RAD).toFixed(1);
 
-/** @type {(f: Frame, m: Thing, at: number[], chosen: string, occupied: Room[]) => any} */
-function drawMark(frame, m, [x, y], chosen, occupied) {
+const isHostile = (/** @type {Thing} */ m) => /^a-[hsjk]-/.test(m.type ?? '');
+const isSitrep = (/** @type {Thing} */ m) => Boolean(m.object?.report) && m.type?.startsWith('a-f-');
+const translation = (/** @type {Point} */ { x, y }) => `translate(${x.toFixed(1)} ${y.toFixed(1)})`;
+
+/** The lowest is drawn on top, keeps its place and gets its label first. @type {(m: Thing, chosen: string) => number} */
+const rankOf = (m, chosen) => [m.alarm === 'open', m.alarm === 'taken', m.id === chosen, m.kind === 'own', isHostile(m), Boolean(m.message), true].indexOf(true);
+
+/** Things of one family can form a crowd. @type {(m: Thing, chosen: string) => string} */
+function familyOf(m, chosen) {
+  if (m.alarm || m.id === chosen || m.kind === 'own' || m.outline) return '';
+  if (isHostile(m)) return 'hostile';
+  return m.message || isSitrep(m) ? 'people' : 'objects';
+}
+
+/** @type {(m: Thing) => number} the radius of a thing's symbol, with its margin */
+const sizeOf = (m) => (m.outline ? 2 : m.kind === 'emergency' || m.alarm === 'open' ? 24 : m.type?.startsWith('a-') ? 21 : m.message || m.alarm ? 17 : 12);
+
+/** Draws the line from a sign that has given way to its true place. @param {Sign} sign */
+function leader({ at, place }) {
+  const [dx, dy] = [place.x - at.x, place.y - at.y];
+  return dx || dy ? svg('g', { class: 'mark-leader' }, svg('path', { d: `M0 0L${dx} ${dy}` }), svg('circle', { cx: dx, cy: dy, r: 2.5 })) : null;
+}
+
+/** @type {(f: Frame, sign: Sign, chosen: string, occupied: Room[]) => any} */
+function drawMark(frame, sign, chosen, occupied) {
+  const { things: [m], at, place } = sign;
   const r = (m.accuracy ?? 0) / frame.scale;
-  const sign = m.outline ? null : signOf(m);
-  const size = m.outline ? 2 : m.kind === 'emergency' ? 28 : m.type?.startsWith('a-') ? 21 : m.message ? 17 : 12;
+  const symbol = m.outline ? null : signOf(m);
+  const size = sizeOf(m);
   const next = m.course === undefined ? null : ahead(m, m.course, frame.scale * 20);
-  return svg('g', { class: classOf(m, chosen), 'data-mark': m.id, transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` },
-    r > 14 && r < frame.width * 2 ? svg('circle', { class: 'accuracy-ring', r }) : null,
+  return svg('g', { class: classOf(m, chosen), 'data-mark': m.id, transform: translation(at) },
+    r > 14 && r < frame.width * 2 ? svg('circle', { class: 'accuracy-ring', r, cx: place.x - at.x, cy: place.y - at.y }) : null,
+    leader(sign),
     svg('circle', { class: 'mark-target', r: m.outline ? 14 : 28 }),
-    m.kind === 'emergency' && !m.old ? svg('circle', { class: 'mark-call', r: 30 }) : null,
-    m.id === chosen && sign ? svg('circle', { class: 'mark-ring', r: size + 6 }) : null,
-    next ? svg('path', { class: 'mark-course', transform: `rotate(${angleBetween([x, y], frame.place(next.lat, next.lon))})`, d: `M0 ${-size - 13}l7 12-7-3-7 3z` }) : null,
-    svg('g', { class: 'mark-sign' }, sign),
-    placeLabel(frame, m, x, y, size + (m.id === chosen ? 9 : 3), occupied, m.id === chosen || m.kind === 'emergency'));
+    m.alarm === 'open' && !m.old ? svg('circle', { class: 'mark-call', r: 24 }) : null,
+    m.id === chosen && symbol ? svg('circle', { class: 'mark-ring', r: size + 6 }) : null,
+    next ? svg('path', { class: 'mark-course', transform: `rotate(${angleBetween([place.x, place.y], frame.place(next.lat, next.lon))})`, d: `M0 ${-size - 13}l7 12-7-3-7 3z` }) : null,
+    svg('g', { class: 'mark-sign' }, symbol),
+    placeLabel(frame, m, labelOf(m), at, size + (m.id === chosen ? 9 : 3), occupied, m.id === chosen || Boolean(m.alarm)));
+}
+
+/** The id of a crowd's mark. @param {Thing[]} things */
+const crowdID = (things) => `crowd ${things[0].id}`;
+
+/** People are a disc with their number. Other crowds keep their first symbol, so that an enemy stays one. @type {(f: Frame, sign: Sign, occupied: Room[]) => any} */
+function drawCrowd(frame, sign, occupied) {
+  const { things, at } = sign;
+  const [first] = things;
+  const ofPeople = Boolean(first.message) && !isHostile(first);
+  const count = svg('g', { class: 'crowd-count', transform: ofPeople ? null : 'translate(13 -14)' },
+    svg('circle', { r: ofPeople ? 16 : 10 }), svg('text', { class: 'symbol-text', y: ofPeople ? 5 : 4, 'text-anchor': 'middle' }, number(things.length)));
+  return svg('g', { class: `crowd${ofPeople ? ' of-people' : ''}${things.every((m) => m.old) ? ' old' : ''}`, 'data-mark': crowdID(things), transform: translation(at) },
+    leader(sign), svg('circle', { class: 'mark-target', r: 28 }), ofPeople ? svg('circle', { class: 'crowd-rim', r: 20 }) : svg('g', { class: 'mark-sign' }, signOf(first)), count,
+    placeLabel(frame, first, crowdLabel(things), at, 24, occupied, false));
 }
 
 /**
- * Draws an arrow at the edge of the view that points to something outside it.
- * @type {(f: Frame, m: Thing, at: number[], chosen: string, occupied: Room[]) => any}
+ * Draws an arrow at the edge of the view that points to something outside it. An alarm keeps its symbol.
+ * @type {(f: Frame, sign: Sign, chosen: string, occupied: Room[]) => any}
  */
-function drawEdgeArrow(frame, m, [x, y], chosen, occupied) {
+function drawEdgeArrow(frame, { things, at }, chosen, occupied) {
+  const [m] = things;
+  const transform = `rotate(${angleBetween([frame.width / 2, frame.height / 2], frame.place(m.lat, m.lon))})`;
+  const words = things.length > 1 ? `${crowdLabel(things)} (${number(things.length)})` : labelOf(m);
+  const person = m.message ? ` mark-person ${tone(m.message.from?.id)}` : '';
+  return svg('g', { class: `${classOf(m, chosen)} edge${person}`, 'data-mark': things.length > 1 ? crowdID(things) : m.id, transform: translation(at) },
+    svg('circle', { class: 'mark-target', r: 28 }),
+    svg('path', { class: 'mark-body', transform, d: m.alarm ? 'M0-30L10-16H-10z' : 'M0-12L8 7 0 3-8 7z' }),
+    m.alarm ? svg('g', { class: 'mark-sign', transform: 'scale(.85)' }, signOf(m)) : null,
+    placeLabel(frame, m, words, at, m.alarm ? 26 : 15, occupied, m.id === chosen || Boolean(m.alarm)));
+}
+
+/** Returns where the edge of the view lies in the direction of a place outside it. @type {(f: Frame, place: Point) => Point} */
+function edgeTowards(frame, { x, y }) {
   const cx = frame.width / 2;
   const cy = frame.height / 2;
-  const inset = 30;
+  const inset = 32;
   const k = Math.min(Math.abs((cx - inset) / (x - cx || 1e-9)), Math.abs((cy - inset) / (y - cy || 1e-9)));
-  const py = Math.max(60, Math.min(frame.height - LEGEND_H - 12, cy + (y - cy) * k));
-  const px = Math.min(cx + (x - cx) * k, py < BUTTON_AREA.h ? frame.width - BUTTON_AREA.w - 14 : frame.width);
-  return svg('g', { class: `${classOf(m, chosen)} edge${m.message ? ` mark-person ${tone(m.message.from?.id)}` : ''}`, 'data-mark': m.id, transform: `translate(${px.toFixed(1)} ${py.toFixed(1)})` },
-    svg('circle', { class: 'mark-target', r: 28 }),
-    svg('path', { class: 'mark-body', transform: `rotate(${angleBetween([cx, cy], [x, y])})`, d: 'M0-12L8 7 0 3-8 7z' }),
-    placeLabel(frame, m, px, py, 15, occupied, m.id === chosen || m.kind === 'emergency'));
+  const py = Math.max(72, Math.min(frame.height - LEGEND_H - 12, cy + (y - cy) * k));
+  return { x: Math.min(cx + (x - cx) * k, py < BUTTON_AREA.h ? frame.width - BUTTON_AREA.w - 24 : frame.width), y: py };
 }
 
 /**
- * Draws the marks in view, and edge arrows for people and emergencies outside it. Earlier things
- * get label space first and are drawn on top.
- * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[]) => Part}
+ * Returns the signs to draw, the most urgent first: those of the things in view, and those that
+ * point to the people and alarms outside it.
+ * @type {(f: Frame, things: Thing[], chosen: string) => Sign[]}
  */
-export function marksOf(frame, things, chosen, reserved) {
-  const all = things.map((m) => ({ m, at: frame.place(m.lat, m.lon) }));
-  const isVisible = (/** @type {number[]} */ [x, y]) => x >= 6 && y >= 6 && x <= frame.width - 6 && y <= frame.height - 6;
-  const inView = all.filter(({ at }) => isVisible(at));
-  const inside = inView.slice(0, MOST_MARKS);
-  const beyond = all.filter(({ m, at }) => !isVisible(at) && (!m.object || m.kind === 'emergency' || (m.id === chosen && !m.outline))).slice(0, MAX_ARROWS);
-  const occupied = inside.filter(({ m }) => !m.outline).map(({ at: [x, y] }) => ({ x: x - 12, y: y - 12, w: 24, h: 24 }));
+function signsOf(frame, things, chosen) {
+  const spots = things.toSorted((a, b) => rankOf(a, chosen) - rankOf(b, chosen)).flatMap((m) => {
+    const [x, y] = frame.place(m.lat, m.lon);
+    const beyond = !(x >= 6 && y >= 6 && x <= frame.width - 6 && y <= frame.height - 6);
+    const pointedTo = !m.object || m.alarm || m.kind === 'emergency' || (m.id === chosen && !m.outline);
+    if (beyond && !pointedTo) return [];
+    const family = familyOf(m, chosen);
+    return { m, beyond, family: family && beyond ? 'beyond' : family, ...(beyond ? edgeTowards(frame, { x, y }) : { x, y }) };
+  });
+  return crowdsOf(spots).map(({ x, y, members }) => {
+    const all = members.map(({ m }) => m);
+    const people = all.filter((m) => m.message); // they stand for the SITREPs among them
+    const shown = members[0].family === 'people' && people.length > 0 ? people : all;
+    const place = shown.length === 1 ? members[0] : { x, y };
+    return { things: shown, at: place, place, beyond: members[0].beyond };
+  });
+}
+
+/**
+ * Draws the marks. Nothing covers an alarm: other signs give way to it, and it gives way to the
+ * `controls` that float on the map. `crowds` has the things of each crowd by the id of its mark.
+ * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[], controls: Room[]) => Part & {crowds: Map<string, Thing[]>}}
+ */
+export function marksOf(frame, things, chosen, reserved, controls) {
+  const all = signsOf(frame, things, chosen);
+  const signs = all.slice(0, MOST_MARKS);
+  /** @type {Point[]} */
+  const taken = [];
+  for (const sign of signs) {
+    const [m] = sign.things;
+    if (m.outline || m.kind === 'own') continue; // the user's own place is never moved, and small
+    sign.at = freePlace(sign.place, taken, m.alarm ? controls : [], frame);
+    taken.push(sign.at);
+  }
+  const occupied = signs.filter((s) => !s.things[0].outline).map(({ at: { x, y } }) => ({ x: x - 12, y: y - 12, w: 24, h: 24 }));
   // Also keep labels off the buttons, the scale bar and the grid reference.
-  occupied.push(...reserved, { x: frame.width - BUTTON_AREA.w, y: 0, ...BUTTON_AREA }, { x: 0, y: frame.height - LEGEND_H, w: 190, h: LEGEND_H }, { x: 0, y: 0, w: 260, h: 42 });
-  return { of: inView.length, drawn: [...inside.map(({ m, at }) => drawMark(frame, m, at, chosen, occupied)), ...beyond.map(({ m, at }) => drawEdgeArrow(frame, m, at, chosen, occupied))].reverse() };
+  occupied.push(...reserved, ...controls, { x: frame.width - BUTTON_AREA.w, y: 0, ...BUTTON_AREA }, { x: 0, y: frame.height - LEGEND_H, w: 190, h: LEGEND_H }, { x: 0, y: 0, w: 260, h: 42 });
+  const draw = (/** @type {Sign} */ sign) => {
+    if (sign.beyond) return drawEdgeArrow(frame, sign, chosen, occupied);
+    return sign.things.length > 1 ? drawCrowd(frame, sign, occupied) : drawMark(frame, sign, chosen, occupied);
+  };
+  return { of: all.length, drawn: signs.map(draw).reverse(), crowds: new Map(signs.filter((s) => s.things.length > 1).map((s) => [crowdID(s.things), s.things])) };
 }
 
 /**

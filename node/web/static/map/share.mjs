@@ -7,6 +7,7 @@ import { ago, clock, number, t } from '../lib/i18n.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
 import { on, state } from '../model.mjs';
 import { defaultSource, gps, hasReceiver, locate, own as here, ownPlace, startShare, stopShare } from '../place/own.mjs';
+import { everybodyTitle, isEverybody } from '../report/everybody.mjs';
 import { aged, button, choice, dialog, errorText, nameText } from '../ui/parts.mjs';
 import { readPlace } from '../ui/readplace.mjs';
 import { look } from './things.mjs';
@@ -142,8 +143,8 @@ function people(s) {
   const again = () => {
     const byName = (a, b) => String(a.name).localeCompare(String(b.name));
     const persons = (state.users ?? []).filter((u) => !u.self).map((u) => ({ id: u.id, name: u.name, to: withPerson(u.id) })).sort(byName);
-    const groups = (state.conversations ?? []).filter((c) => isRoom(c.in) && c.with?.name !== 'Everybody').map((c) => ({ name: c.with?.name, to: c.in, icon: 'people' })).sort(byName);
-    all = persons.length ? [{ name: t('map.everybody'), to: 'everybody', icon: 'mesh' }, ...groups, ...persons] : [];
+    const groups = (state.conversations ?? []).filter((c) => isRoom(c.in) && !isEverybody(c)).map((c) => ({ name: c.with?.name, to: c.in, icon: 'people' })).sort(byName);
+    all = persons.length ? [{ name: everybodyTitle() ?? t('map.everybody'), to: 'everybody', icon: 'mesh' }, ...groups, ...persons] : [];
     const now = JSON.stringify([state.users === null, all]);
     if (now === shown) return; // what is made anew under a finger is not pressed
     shown = now;

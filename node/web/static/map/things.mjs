@@ -7,6 +7,7 @@ import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
 import { freshness, hasOldFix, isUnplaced } from '../place/age.mjs';
 import { own, ownPlace, refreshReceiver, refreshShares } from '../place/own.mjs';
+import { rowOfObject } from '../report/list.mjs';
 import { endsReport, reportObject } from '../report/onmap.mjs';
 import { nameText } from '../ui/parts.mjs';
 import { isPlace, middle, ring, way } from './geometry.mjs';
@@ -25,6 +26,7 @@ import { isPlace, middle, ring, way } from './geometry.mjs';
  * @property {number} [accuracy]
  * @property {number} [course] degrees from true north
  * @property {string} [status] the result of freshness() in place/age.mjs
+ * @property {'open' | 'taken'} [alarm] the state of an emergency or a MEDEVAC that is not over
  * @property {boolean} [unplaced] an emergency without a position: listed, not drawn
  * @property {Place[]} [outline] set for drawings
  * @property {number} [reach] metres from lat, lon to the farthest point of the outline
@@ -130,7 +132,7 @@ export class Things {
       ticks++;
       this.#tick(ticks % SLOW_TICKS === 0);
     }, TICK_MS);
-    const subscriptions = [model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#onEvent(type, data)), model.on('picture', () => this.#changed())];
+    const subscriptions = [model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#onEvent(type, data)), model.on(['picture', 'reports', 'roster'], () => this.#changed())];
     this.#stop = () => { clearInterval(timer); subscriptions.forEach((end) => end()); };
     const asking = this.ask().then(() => { this.#asked = true; this.#changed(); });
     this.loading = this.loaded ? Promise.resolve() : asking;
@@ -237,8 +239,27 @@ export class Things {
       ...[...picture.objects.values()].map((o) => this.#thingOf(o))];
     /** @type {Map<string, Thing>} */
     const byID = new Map(all.filter(Boolean).map((x) => [x.id, x]));
-    return [...byID.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now(), status: hasOldFix(x.object, now()) ? 'lost' : undefined })).sort(byFreshness);
+    return [...byID.values()].flatMap(withState).sort(byFreshness);
   }
+}
+
+const MEDEVAC = 'b-r-f-h-c';
+
+/** Adds what changes with time and with the steps of a report. A withdrawn report is left out. @type {(thing: Thing) => Thing | []} */
+function withState(thing) {
+  const callsForHelp = thing.kind === 'emergency' || thing.type === MEDEVAC;
+  const state = (callsForHelp || thing.object.report) && rowOfObject(thing.object)?.state;
+  if (thing.object.report && (state === 'cancelled' || state === 'replaced') && thing.id !== look.chosen) return [];
+  const old = Date.parse(thing.object.stale) <= now() || ['done', 'cancelled', 'replaced'].includes(state || '');
+  const alarm = state === 'taken' ? 'taken' : 'open';
+  return { ...thing, old, alarm: callsForHelp && !old ? alarm : undefined, status: hasOldFix(thing.object, now()) ? 'lost' : undefined };
+}
+
+/** Orders emergencies and MEDEVACs: open, taken, over; and the one that has waited longest first. @type {(a: Thing, b: Thing) => number} */
+export function byUrgency(a, b) {
+  const rank = (/** @type {Thing} */ m) => ['open', 'taken', undefined].indexOf(m.alarm);
+  const since = (/** @type {Thing} */ m) => Date.parse(rowOfObject(m.object)?.sent ?? m.time);
+  return rank(a) - rank(b) || since(a) - since(b);
 }
 
 /** @type {(a: Thing, b: Thing) => number} */

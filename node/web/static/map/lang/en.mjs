@@ -109,6 +109,7 @@ export default {
   'map.role.drone': 'drone',
   'map.role.sea': 'vessel',
   'map.for_whom': 'Who gets it',
+  'map.taken': 'taken',
   'map.everybody': 'Everybody',
   'map.find_chat': 'Find another chat',
   'map.share_object': 'Send to: {name}',
