@@ -150,7 +150,8 @@ func TestNeighboursLinkedAndInReach(t *testing.T) {
 		st.must(st.Wait(want, `[...document.querySelectorAll('#mesh-list .node')].map((n) => n.querySelector('.node-name').textContent + ': ' + n.querySelector('.mark').textContent).join(', ') === `+quote(want)))
 	}
 	st.must(st.Click(`[data-nav="more"]`))
-	st.must(st.Click(`.more a[href="#/mesh"]`))
+	st.must(st.Click(`.more a[href="#/status"]`))
+	st.must(st.Click(`.status a[href="#/mesh"]`))
 	listed("Linked: linked, Near: reachable, Far: unreachable")
 	st.must(st.WaitText("reachable, linked on demand"))
 	st.must(st.Wait("the same in the picture", `['up', 'reach', 'down'].every((c) => document.querySelectorAll('.mesh-svg .neighbour.' + c).length === 1)`))

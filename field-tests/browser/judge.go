@@ -82,3 +82,9 @@ func (p *Page) Throttle() error {
 			MatchedNetworkConditions: []*network.Conditions{{Latency: 50, DownloadThroughput: bytesPerSecond, UploadThroughput: bytesPerSecond}},
 		}))
 }
+
+// SlowDown makes the page's processor so many times slower.
+func (p *Page) SlowDown(times float64) error {
+	p.reusable = false
+	return chromedp.Do(p.ctx, do(emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: times}))
+}

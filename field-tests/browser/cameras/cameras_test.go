@@ -43,6 +43,7 @@ func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
 func watch(alice rig.Person) rig.Screen {
 	s := alice.Phone()
 	s.Tap(`a[href="#/more"]`, "")
+	s.Tap(`a[href="#/devices"]`, "")
 	s.Tap("#more-cameras", "not end-to-end encrypted")
 	s.Shows(".cameras", "Not end-to-end encrypted")
 	s.Tap("#cameras-list button", "Watch")
@@ -132,9 +133,11 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	rig.Must(t, err)
 	guest := visitor.Phone()
 	guest.Tap(`a[href="#/more"]`, "")
+	guest.Tap(`a[href="#/status"]`, "")
 	guest.Tap(`a[href="#/mesh"]`, "")
 	guest.Shows(".page.mesh", "Your role does not allow")
 	guest.Tap(`a[href="#/more"]`, "")
+	guest.Tap(`a[href="#/devices"]`, "")
 	guest.Tap("#more-cameras", "not end-to-end encrypted")
 	guest.Shows(".cameras", "Guests cannot watch")
 

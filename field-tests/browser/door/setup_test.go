@@ -137,6 +137,7 @@ func (h handset) takPackage() []byte {
 	h.TB.Helper()
 	rig.Eval[bool](h.Screen, `((create) => (URL.createObjectURL = (blob) => create(window.saved = blob), true))(URL.createObjectURL)`)
 	h.Tap(`[data-nav="more"]`, "")
+	h.Tap(`a[href="#/devices"]`, "")
 	h.Tap("#more-tak", "")
 	h.Shows("#tak-password", "")
 	h.Must(h.Fill("#tak-password", scenario.UserPassword))

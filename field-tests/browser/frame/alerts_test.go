@@ -35,7 +35,7 @@ func sensingPhone(p rig.Person) rig.Screen {
 
 // bars names the bars that take room at the top.
 func bars(s rig.Screen) string {
-	return rig.Eval[string](s, `[...document.querySelectorAll('.bars > *')].filter((e) => e.offsetHeight).map((e) => e.id).join(' ')`)
+	return rig.Eval[string](s, `[...document.querySelectorAll('.notices > :not(.notice-count), .bars > :not(.notices)')].filter((e) => e.offsetHeight).map((e) => e.id).join(' ')`)
 }
 
 func TestNobodyMissesAnAlert(t *testing.T) {
@@ -58,7 +58,7 @@ func TestNobodyMissesAnAlert(t *testing.T) {
 	const flash = "<b>Contact</b> north, 300 m. Take cover."
 	bob.Run("send", "alice", "-p", "flash", flash)
 	a.Shows("#alert", flash)
-	a.Shows("#alert", "+1 more")
+	a.Shows("#notice-count", "+1")
 	a.Must(a.Wait("another tone and rhythm, and the title", `felt.tones >= 2 && felt.rhythms[1] === 7 && document.title === 'FLASH (3) Outrider'`))
 	b.Shows("#messages .unopened", "Not opened yet: alice")
 	b.Judge("alert-sender")

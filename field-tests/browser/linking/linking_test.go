@@ -64,6 +64,7 @@ func TestAPersonMovesToAnotherNode(t *testing.T) {
 	s.Judge("link-login")
 
 	old.Tap(`[data-nav="more"]`, "")
+	old.Tap(`a[href="#/devices"]`, "")
 	old.Tap("#more-link", "Link another node")
 	old.Shows("#link-own-password", "")
 	old.Must(old.Fill("#link-own-password", scenario.UserPassword))
@@ -120,6 +121,7 @@ func TestAPersonMovesToAnotherNode(t *testing.T) {
 	s.Fits("link-history")
 
 	s.Must(s.Go("#/more"))
+	s.Tap(`a[href="#/devices"]`, "")
 	s.Tap("#more-credentials", "")
 	s.Tap(`[data-kind="device"] button`, "End")
 	s.Tap("#credentials-confirm", "End")

@@ -28,7 +28,7 @@ func TestReports(t *testing.T) {
 	q.addedForm()
 	q.casevacMarker()
 	q.sender.Must(q.sender.Go("#/chats"))
-	q.sender.Tap("a.row", "Everybody") // a chat is the one screen without the tabs
+	q.sender.Tap("a.row", "Everybody")
 	q.medevac([3]string{"#compose-plus", "[data-report]", `[data-form="MEDEVAC"]`})
 	q.reader.Must(q.reader.Wait("both MEDEVACs", `[...document.querySelectorAll('.report')].filter((e) => e.textContent.includes('smoke')).length === 2`))
 }

@@ -127,16 +127,16 @@ func previews(alice, _ rig.Person, s rig.Screen) {
 }
 
 func marks(alice, _ rig.Person, s rig.Screen) {
-	for typed, want := range map[string]string{ // the elements
-		"**Hold** at *the _old_ ford*, ~~north~~ `a *b*`.": "STRONG EM EM S CODE",
-		"3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8":     "",
-		"> 5 trucks\n```\n *a*\n```":                       "SPAN CODE",
+	for typed, want := range map[string]string{ // what is seen, and the elements
+		"**Hold** at *the _old_ ford*, ~~north~~ `a *b*`.":   "Hold at the old ford, north a *b*.; STRONG EM EM S CODE",
+		"3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8 *100*": "3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8 *100*; ",
+		"> 5 trucks\n```\n *a*\n```":                         "> 5 trucks\n *a*; SPAN CODE",
 	} {
 		alice.Run("send", "bob", typed)
 		last := `[...document.querySelectorAll('.text')].at(-1)`
 		s.Must(s.Wait("the text", last+`.textContent === `+strconv.Quote(typed)))
 		got := rig.Eval[string](s, last+`.innerText.replace(/\n+/g, '\n') + '; ' + [...`+last+`.querySelectorAll(':not(.markup)')].map((e) => e.tagName).join(' ')`)
-		if want = typed + "; " + want; got != want {
+		if got != want {
 			s.TB.Errorf("%q shows as %q, want %q", typed, got, want)
 		}
 	}

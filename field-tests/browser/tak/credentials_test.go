@@ -14,6 +14,7 @@ func TestSessionsAreListedAndEndedInThePage(t *testing.T) {
 		t.Fatalf("the command lists:\n%s", list)
 	}
 	s.Tap(`[data-nav="more"]`, "")
+	s.Tap(`a[href="#/devices"]`, "")
 	s.Tap("#more-credentials", "Sessions and devices")
 	s.Shows(`[data-kind="device"]`, "in use here")
 	s.Judge("credentials")

@@ -53,6 +53,7 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 	open := func() rig.Screen {
 		s := alice.Phone()
 		s.Tap(`[data-nav="more"]`, "")
+		s.Tap(`a[href="#/devices"]`, "")
 		s.Tap("#more-tak", "ATAK")
 		return s
 	}
@@ -143,6 +144,7 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 		t.Errorf("a member overrules the operator: %s", got)
 	}
 	s.Tap(`[data-nav="more"]`, "")
+	s.Tap(`a[href="#/devices"]`, "")
 	s.Tap("#more-tak", "ATAK")
 	s.Shows("dialog", "bridge of this node is off")
 	taken := must(net.Listen("tcp", fmt.Sprint("127.0.0.1:", ports[0])))

@@ -20,17 +20,8 @@ import (
 
 // TestHandbookPictures takes the screenshots of README and handbook.
 func TestHandbookPictures(t *testing.T) {
-	dir := os.Getenv("HANDBOOK_PICTURES")
-	if dir == "" {
+	if os.Getenv("HANDBOOK_PICTURES") == "" {
 		t.Skip("on request: make screenshots")
-	}
-	take := func(s rig.Screen, name string) {
-		s.Must(s.SetTheme("day"))
-		s.Must(s.Wait("the styles", `[...document.querySelectorAll('link[rel="stylesheet"]')].every((l) => l.sheet)`))
-		drawn(s)
-		shot, err := s.Screenshot()
-		s.Must(err)
-		s.Must(os.WriteFile(filepath.Join(dir, name+".png"), indexed(t, shot), 0o644))
 	}
 	alice, bob := rig.Two(t)
 	alice.Ctx, bob.Ctx = t.Context(), t.Context() // pictures take long
@@ -72,8 +63,18 @@ func TestHandbookPictures(t *testing.T) {
 	take(admin, "admin")
 }
 
+// take saves a picture for the handbook.
+func take(s rig.Screen, name string) {
+	s.Must(s.SetTheme("day"))
+	s.Must(s.Wait("the styles", `[...document.querySelectorAll('link[rel="stylesheet"]')].every((l) => l.sheet)`))
+	drawn(s)
+	shot, err := s.Screenshot()
+	s.Must(err)
+	s.Must(os.WriteFile(filepath.Join(os.Getenv("HANDBOOK_PICTURES"), name+".png"), indexed(s.TB, shot), 0o644))
+}
+
 // indexed shrinks a PNG by keeping its 256 most frequent colours.
-func indexed(t *testing.T, shot []byte) []byte {
+func indexed(t testing.TB, shot []byte) []byte {
 	img, err := png.Decode(bytes.NewReader(shot))
 	rig.Must(t, err)
 	count := map[color.Color]int{}
@@ -88,4 +89,21 @@ func indexed(t *testing.T, shot []byte) []byte {
 	var out bytes.Buffer
 	rig.Must(t, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small))
 	return out.Bytes()
+}
+
+// TestHandbookPicturesOfTheCommandPost takes the README's first picture.
+func TestHandbookPicturesOfTheCommandPost(t *testing.T) {
+	if os.Getenv("HANDBOOK_PICTURES") == "" {
+		t.Skip("on request: make screenshots")
+	}
+	s := newCompany(t).lead.Page(browser.PageOptions{Width: 1280, Height: 760})
+	s.Must(s.SetPosition(&commandPost))
+	s.Must(s.Go("#/map"))
+	s.Tap("#map-own", "")
+	s.Shows("#map .is-own", "")
+	s.Shows(".map-base[data-state]", "")
+	s.Shows("#map .symbol", "")
+	s.Tap("#map-all", "")
+	s.Shows("#map-silent", "")
+	take(s, "commandpost")
 }

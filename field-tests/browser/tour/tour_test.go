@@ -237,9 +237,10 @@ func tour(t *testing.T, o browser.PageOptions, look func(s rig.Screen, name stri
 	sheet("map-form", "#object-save", "#sketch-done")
 
 	screen("people", ".person")
-	sheet("key", "dialog .fingerprint", `.person:last-child [data-focus="key"]`)
+	sheet("key", "dialog .fingerprint", `.person:has(a.row) [data-focus="key"]`)
 	screen("files", ".file-row")
 	screen("more", ".more .row")
+	screen("devices", "#more-tak")
 	screen("mesh", ".mesh-svg")
 	screen("status", ".status .card")
 	screen("settings", "#alerting")

@@ -16,7 +16,7 @@ export const SECTIONS = {
  * @type {Record<string, Record<string, string>>}
  */
 export const PRESETS = {
-  radio: { video: 'off', typing: 'off', 'last-seen': 'off', 'max-file': '500kB' },
+  radio: { video: 'off', typing: 'off', 'max-file': '500kB' },
   strict: { guests: 'off', previews: 'off', 'last-seen': 'off', reauthenticate: 'on', 'remember-browsers': 'off', 'offline-chats': 'off' },
 };
 

@@ -8,6 +8,7 @@ import { addWords, clock, t } from '../lib/i18n.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { preview } from '../ui/line.mjs';
+import { addToBar, noticeBar, post, removeFromBar } from '../ui/notices.mjs';
 import { aged, ageNote, iconButton, nameText, styles } from '../ui/parts.mjs';
 import { followPolicy, notify, OBLIGATION_TAG, WATCH_TAG, withdraw } from './notify.mjs';
 import { complete, follow, levelOf, markOpened, pending } from './pending.mjs';
@@ -35,28 +36,29 @@ const firstSignalled = new Map();
 /** @type {Set<string>} the alerts whose signal the user has stopped */
 const silenced = new Set();
 
-/**
- * Starts showing alerts in the element `bar`. The element `hint` shows a notice while the browser
- * blocks sound. Returns a function that stops both.
- * @param {HTMLElement} bar
- * @param {HTMLElement} hint
- */
-export function watch(bar, hint) {
-  const defaultParent = bar.parentElement;
+/** Starts showing alerts, and a notice while the browser blocks sound. Returns a function that stops both. */
+export function watch() {
+  const bar = h('div', { class: 'alert-bar', id: 'alert', role: 'alert' });
+  const hint = h('p', { class: 'sound-hint', id: 'sound-hint' });
+  addToBar(bar, hint);
   let painted = '';
   const update = () => {
     const list = pending();
-    const signature = JSON.stringify(list.length ? [list[0].key, describe(list[0]), list[0].message?.sent, list[0].thing?.dated, list.length, list.every(isSilenced)] : '');
+    const signature = JSON.stringify(list.length ? [list[0].key, describe(list[0]), list[0].message?.sent, list[0].thing?.dated, list.every(isSilenced)] : '');
     // Repaint only on change: a button that is replaced during a press loses the click.
     if (signature !== painted) paint(bar, list);
     painted = signature;
     // A modal dialog hides and disables everything outside it, so the bar moves into the topmost
     // dialog.
-    const parent = (list.length && [...document.querySelectorAll('dialog[open]')].at(-1)) || defaultParent;
-    if (bar.parentElement !== parent) parent?.prepend(bar);
+    const parent = (list.length && [...document.querySelectorAll('dialog[open]')].at(-1)) || noticeBar;
+    if (bar.parentElement !== parent) parent.prepend(bar);
+    post(bar, list.length ? 'alert' : '', list.map(itemOf));
     signalAlerts(list);
   };
-  const paintHint = () => replace(hint, soundWithheld() ? [icon('muted'), t('alert.touch')] : null);
+  const paintHint = () => {
+    replace(hint, soundWithheld() ? [icon('muted'), t('alert.touch')] : null);
+    post(hint, soundWithheld() ? 'mute' : '');
+  };
   const gestureListeners = new AbortController();
   for (const type of ['click', 'keyup']) addEventListener(type, askForSound, { capture: true, signal: gestureListeners.signal });
   const timer = setInterval(update, REFRESH_MS);
@@ -70,7 +72,7 @@ export function watch(bar, hint) {
     clearInterval(timer);
     repeat(undefined);
     withdrawAll();
-    bar.remove();
+    [bar, hint].forEach(removeFromBar);
   };
 }
 
@@ -99,6 +101,21 @@ function describe({ level, message, thing }) {
   return { what: t('alert.emergency'), who: nameText({ name: thing?.author_name, id: thing?.author }), text: text.label(thing?.label, 160), hash: '#/map' };
 }
 
+/** Leads to an alert's message, or to its place on the map. @param {Alert} alert */
+function open(alert) {
+  const { hash } = describe(alert);
+  document.querySelectorAll('dialog').forEach((d) => d.close());
+  markOpened(alert);
+  if (alert.thing) import('../ui/readplace.mjs').then(({ withMap }) => withMap((/** @type {any} */ map) => map.showObject(alert.thing)), () => { location.hash = hash; });
+  else location.hash = hash;
+}
+
+/** Its key is that of its obligation, if it has one, so that it is counted once. @param {Alert} alert */
+function itemOf(alert) {
+  const { what, who, text: words } = describe(alert);
+  return { key: alert.message?.id ?? alert.key, title: `${what} ${who}`, words, open: () => open(alert) };
+}
+
 /**
  * @param {HTMLElement} bar
  * @param {Alert[]} list
@@ -111,24 +128,18 @@ function paint(bar, list) {
     replace(bar);
     return;
   }
-  const { what, who, text: line, hash } = describe(first);
+  const { what, who, text: line } = describe(first);
   const note = first.message?.edited && !first.message.may_be_old ? null : ageNote(first.message ?? first.thing);
-  const open = () => {
-    document.querySelectorAll('dialog').forEach((d) => d.close());
-    markOpened(first);
-    if (first.thing) import('../ui/readplace.mjs').then(({ withMap }) => withMap((/** @type {any} */ map) => map.showObject(first.thing)), () => { location.hash = hash; });
-    else location.hash = hash;
-  };
   const silence = () => {
-    list.forEach((a) => silenced.add(a.key));
+    pending().forEach((a) => silenced.add(a.key));
     changed('alerts');
   };
   replace(bar,
-    h('button', { type: 'button', class: 'alert-open', id: 'alert-open', onclick: open }, icon(first.thing ? 'warn' : first.level),
+    h('button', { type: 'button', class: 'alert-open', id: 'alert-open', onclick: () => open(first) }, icon(first.thing ? 'warn' : first.level),
       h('span', { class: 'alert-words' },
         h('span', { class: 'alert-head' }, h('b', what), ' ', h('bdi', who), ' ', note ? null : aged(first.time)), ' ', note, ' ',
         h('bdi', { class: 'alert-text' }, line)), ' ',
-      h('span', { class: 'alert-go' }, t('alert.open'), ' ', list.length > 1 ? h('small', t('alert.more', { n: list.length - 1 })) : null)),
+      h('span', { class: 'alert-go' }, t('alert.open'))),
     list.every(isSilenced) ? null : iconButton('muted', t('alert.silence'), silence, { id: 'alert-silence' }));
   // Otherwise a screen reader announces the alert again whenever its age changes.
   bar.querySelector('time')?.setAttribute('aria-hidden', 'true');

@@ -20,6 +20,7 @@ export default {
   'nav.files': 'Files',
   'nav.node': 'This node',
   'nav.more': 'More',
+  'nav.devices': 'Devices',
   'nav.mesh': 'Mesh',
   'nav.status': 'Status',
   'nav.settings': 'Settings',
@@ -52,7 +53,8 @@ export default {
   'login.network': 'Network {name}',
   'login.down': 'The node does not answer. Check that it is switched on and that this device is on its network. Trying again automatically.',
   'door.invitation': 'I have an invitation',
-  'door.code': 'Setup code, or password forgotten?',
+  'login.forgotten': 'Forgot your password? Use your recovery sheet, or ask an admin for a new invitation.',
+  'door.code': 'I have a setup code',
 
   'error.one_person': 'Start a conference to call several people.',
   'error.unknown_kind': 'This node does not know conversations of this kind. Nothing was sent.',
@@ -121,6 +123,7 @@ export default {
   'error.unknown': 'The node answered with an error ({code}).',
   'error.try_again': 'Try again',
 
+  'notices.more': 'More that needs attention: {count}',
   'banner.alone': 'Offline: no other node in range. Messages will send when one is.',
   'banner.silent': 'Radio silence until {time}. Messages and alerts wait.',
   'banner.silent_some': 'Radio silence on some links until {time}. Alerts may wait too.',

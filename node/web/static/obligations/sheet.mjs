@@ -5,12 +5,14 @@ import { messageLink } from '../lib/conversation.mjs';
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
+import { rich } from '../lib/rich.mjs';
 import * as text from '../lib/text.mjs';
 import { changed, forbidden, on } from '../model.mjs';
 import { aged, ageNote, button, dialog, mapModules, nameText, precedenceChip, precedenceOf, reasonText } from '../ui/parts.mjs';
 import { answerPanel, attempt, closeDialogs } from './answer.mjs';
 import { describe, excerpt, ICONS, missingLines } from './describe.mjs';
 import { obligations, post, shown } from './list.mjs';
+import { noticeLists } from './notices.mjs';
 
 /** @typedef {import('./list.mjs').Obligation} Obligation */
 
@@ -21,15 +23,16 @@ export function openSheet() {
   const list = h('ul', { class: 'open-list', id: 'open-list' });
   const more = h('p', { class: 'quiet' });
   const sheet = dialog(t('open.title'), { cls: 'sheet', onclose: () => stop() });
+  const notices = noticeLists();
   const paint = () => {
-    if (shown().length === 0) sheet.close();
+    if (notices.paint() + shown().length === 0) sheet.close();
     // Only what a card shows is compared: a button that is replaced during a press loses the click.
     const signature = (/** @type {Obligation} */ o) => JSON.stringify([o.time, o.overdue, o.missing, o.message?.text]);
     reconcile(list, shown(), (/** @type {Obligation} */ o) => o.id, signature, card);
     replace(more, obligations.more > 0 ? t('open.more', { count: obligations.more }) : null);
   };
-  const stop = on('obligations', paint);
-  replace(sheet.body, list, more);
+  const stop = on(['obligations', 'notices'], paint);
+  replace(sheet.body, notices.above, list, notices.below, more);
   paint();
 }
 
@@ -43,7 +46,7 @@ function card(o) {
     BODIES[o.kind](o, error), error);
 }
 
-const quote = (/** @type {string} */ words) => h('p', { class: 'open-text', dir: 'auto' }, words);
+const quote = (/** @type {unknown} */ words) => h('p', { class: 'open-text', dir: 'auto' }, words);
 const actions = (/** @type {unknown[]} */ ...buttons) => h('div', { class: 'open-actions' }, buttons);
 
 /** @param {any} m */
@@ -67,7 +70,7 @@ const BODIES = {
     const whole = !m.burn_s && m.text?.length <= MAX_ORDER;
     const burned = m.reason_code === 'burned';
     const acknowledge = attempt(error, () => call('POST', `/messages/${encodeURIComponent(m.id)}/acknowledge`));
-    return [quote(whole ? text.plain(m.text) : excerpt(m)), h('p', { class: 'open-missing' }, burned ? null : reasonText(m)),
+    return [quote(whole ? rich(text.plain(m.text)) : excerpt(m)), h('p', { class: 'open-missing' }, burned ? null : reasonText(m)),
       actions(whole || burned ? button(t('open.acknowledge'), acknowledge, { kind: 'primary', 'data-focus': 'ack' }) : null, chatButton(m))];
   },
   unconfirmed(o, error) {

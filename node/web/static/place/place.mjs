@@ -15,6 +15,8 @@ import { atSender, emergency, end, follow, lockedOnWatch, raise, raiseBehindLock
 import { followNews } from './news.mjs';
 import { followed, gps, interrupted, keepCurrent, refreshReceiver, refreshShares } from './own.mjs';
 
+export { openSheet } from '../obligations/sheet.mjs';
+
 const HOLD_MS = 1000; // as in place.css
 
 export const prepare = () => Promise.all([
@@ -83,7 +85,7 @@ export function mount(top) {
   const { key, bar, stop } = controls('', status);
   top.querySelector('.bars')?.before(key);
   top.append(bar);
-  const stops = [track(), strip.mount(top.querySelector('.bars')), followNews(), followDialogs(), stop, listen((type, m) => {
+  const stops = [track(), strip.mount(), followNews(), followDialogs(), stop, listen((type, m) => {
     if (type === 'reset' || (type === 'message' && m.outgoing && m.location?.live_until)) refreshShares();
   })];
   refreshShares();

@@ -103,7 +103,7 @@ function joinRequestRow(view, a) {
   const answer = () => showForm(view, [h('p', t('room.asks', who)), h('p', { class: 'quiet' }, t('room.add.what'))], t('room.approve'), 'add', () => ({ members }),
     button(t('room.refuse'), () => showConfirmation(view, t('room.refuse.ask', who), t('room.refuse'), 'refuse', { members })));
   return h('li', { class: 'person' },
-    h('div', { class: 'row' }, h('span', { class: 'row-main' }, h('span', { class: 'row-top' }, name(a, 'row-name'), h('code', { class: 'row-id' }, shortID(a.id))))),
+    h('div', { class: 'row' }, h('span', { class: 'row-main' }, h('span', { class: 'row-top' }, name(a, 'row-name'), hasTwin(a) ? h('code', { class: 'row-id' }, shortID(a.id)) : null))),
     iconButton('more', t('room.answer', who), answer));
 }
 

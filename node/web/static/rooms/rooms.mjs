@@ -86,7 +86,6 @@ export function lines(room) {
     ...historyLines(room),
     ...(room.asking ?? []).map((a) => ({ sent: a.time, line: t('room.asks', { name: nameText(a), via: nameText(a.via) }) })),
     ...room.members.filter((m) => m.key_changed).map((m) => ({ sent: now, line: t('room.key_changed', { name: nameText(m) }) })),
-    ...(room.default ? [{ sent: now, line: t('room.default.newcomers') }] : []),
   ];
 }
 

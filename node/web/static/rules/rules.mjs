@@ -27,7 +27,7 @@ export function watch(/** @type {HTMLElement} */ shell) {
     banners(shell);
   };
   const paintAllTags = () => document.querySelectorAll('.standing').forEach(paintStanding);
-  const paintLastSeen = () => document.querySelectorAll(':is(.chat-who, .person) .standing').forEach(paintStanding);
+  const paintLastSeen = () => document.querySelectorAll('.chat-who .standing').forEach(paintStanding);
   const stops = [on(['policy', 'dialogs'], paint), on('users', paintAllTags), on('conversations', paintLastSeen)];
   paint();
   paintAllTags();

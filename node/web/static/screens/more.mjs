@@ -1,9 +1,9 @@
 // @ts-check
-// The More screen, which links to the less used screens and dialogs.
+// The screens More and Devices, which link to the less used screens and dialogs.
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
-import { on } from '../model.mjs';
+import { on, state } from '../model.mjs';
 import { setting } from '../rules/setting.mjs';
 import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
@@ -14,44 +14,58 @@ const erase = onDemand('../erase/erase.mjs');
 const watch = onDemand('../watch/dialog.mjs');
 const apps = onDemand('../watch/apps.mjs');
 const linking = onDemand('../linking/linking.mjs');
-/** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string, logout?: () => void) => HTMLElement} */
-const dialogRow = (id, module, iconName, name, words, logout) => h('li', h('a', { class: 'row', id, href: '#/more', 'aria-haspopup': 'dialog', onclick: () => module().then((/** @type {{open: (logout?: () => void) => void}} */ m) => m.open(logout), () => announce(t('error.unreachable'))) },
+
+/** @type {(link: object, iconName: string, name: string, words: string, extra?: Node) => HTMLElement} */
+const row = (link, iconName, name, words, extra) => h('li', h('a', { class: 'row', ...link },
   h('span', { class: 'file-icon-box' }, icon(iconName)),
-  h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, name), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, words))), icon('back', 'onward')));
+  h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, name), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, words)), extra),
+  icon('back', 'onward')));
+
+/** Returns the row that leads to a screen. @type {(screen: string, iconName?: string, extra?: Node) => HTMLElement} */
+export const screenRow = (screen, iconName = screen, extra = undefined) => row({ href: `#/${screen}` }, iconName, t(`nav.${screen}`), t(`more.${screen}`), extra);
+
+/** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string, logout?: () => void) => HTMLElement} */
+function dialogRow(id, module, iconName, name, words, logout) {
+  const onclick = () => module().then((/** @type {{open: (logout?: () => void) => void}} */ m) => m.open(logout), () => announce(t('error.unreachable')));
+  return row({ id, href: location.hash, 'aria-haspopup': 'dialog', onclick }, iconName, name, words);
+}
 
 /** @param {{onlogout: () => void}} actions */
 export function moreView({ onlogout }) {
   const warning = h('span', { class: 'row-warning' }, icon('warn'), t('warn.badge'));
   const eraseRow = dialogRow('more-erase', erase, 'warn', t('more.erase'), t('more.erase.what'), onlogout);
-  const paint = () => { warning.hidden = !warned(); };
-  const row = (/** @type {string} */ screen) => h('li', h('a', { class: 'row', href: `#/${screen}` }, h('span', { class: 'file-icon-box' }, icon(screen)),
-    h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, t(`nav.${screen}`)), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t(`more.${screen}`))), screen === 'status' ? warning : null),
-    icon('back', 'onward')));
-  const nodeRow = row('node');
-  const paintRights = () => {
+  const nodeRow = screenRow('node');
+  const adminRow = row({ id: 'more-admin', href: `/admin/${location.search}` }, 'key', t('more.admin'), t('more.admin.what'));
+  const paint = () => {
+    warning.hidden = !warned();
     eraseRow.hidden = setting('may-erase').value !== 'on';
     nodeRow.hidden = setting('may-operate').value !== 'on';
+    adminRow.hidden = !state.status?.has_admin;
   };
-  const subscriptions = [on('status', paint), on('policy', paintRights)];
   paint();
-  paintRights();
   return {
-    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' },
-      dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')), nodeRow, ['settings', 'mesh', 'status'].map(row),
-      dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what')),
-      dialogRow('more-apps', apps, 'position', t('more.apps'), t('more.apps.what')),
-      dialogRow('more-link', linking, 'qr', t('more.link'), t('more.link.what')),
-      dialogRow('more-credentials', credentials, 'key', t('more.credentials'), t('more.credentials.what'), onlogout), eraseRow),
-      h('p', { class: 'actions' }, h('a', { class: 'button wide', id: 'more-admin', href: `/admin/${location.search}` }, icon('key'), h('span', t('more.admin')))),
-      h('p', { class: 'actions' }, h('a', { class: 'button wide', id: 'more-config', href: '/c/#config' }, icon('qr'), h('span', t('door.config')))),
-      button(t('settings.logout'), onlogout, /** @type {object} */ ({ kind: 'wide', iconName: 'lock', id: 'lock' }))),
-    leave: () => subscriptions.forEach((end) => end()),
+    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))),
+      h('ul', { class: 'cards' }, dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')),
+        screenRow('devices', 'fetched'), screenRow('settings'), screenRow('status', 'status', warning), nodeRow, adminRow, eraseRow),
+      button(t('settings.logout'), onlogout, { kind: 'wide', iconName: 'lock', id: 'lock' })),
+    leave: on(['status', 'policy'], paint),
   };
 }
+
+/** @param {{onlogout: () => void}} actions */
+export const devicesView = ({ onlogout }) => ({
+  el: h('section', { class: 'page more' }, headBelowMore(t('nav.devices')), h('ul', { class: 'cards' },
+    dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')),
+    dialogRow('more-apps', apps, 'position', t('more.apps'), t('more.apps.what')),
+    dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what')),
+    dialogRow('more-link', linking, 'qr', t('more.link'), t('more.link.what')),
+    dialogRow('more-credentials', credentials, 'key', t('more.credentials'), t('more.credentials.what'), onlogout))),
+});
 
 /**
  * Returns the header, with a back link, of a screen that is reached from More.
  * @param {string} title
+ * @param {string} [parent] the screen that the link leads to
  */
-export const headBelowMore = (title) => h('header', { class: 'pane-head below' },
-  h('a', { class: 'icon-button', href: '#/more', 'aria-label': t('nav.more') }, icon('back')), h('h1', title));
+export const headBelowMore = (title, parent = 'more') => h('header', { class: 'pane-head below' },
+  h('a', { class: 'icon-button', href: `#/${parent}`, 'aria-label': t(`nav.${parent}`) }, icon('back')), h('h1', title));

@@ -7,13 +7,14 @@ import { styles } from '../ui/parts.mjs';
 export { filesView as files } from '../ui/files.mjs';
 export { help } from '../ui/help.mjs';
 export { meshView as mesh } from '../ui/mesh.mjs';
-export { peopleView as people } from '../ui/people.mjs';
+export { rosterView as people } from '../roster/roster.mjs';
 export { settingsView as settings } from '../ui/settings.mjs';
 export { statusView as status } from '../ui/status.mjs';
-export { moreView as more } from './more.mjs';
+export { devicesView as devices, moreView as more } from './more.mjs';
 
 /** Loads this module's translations and style sheet. */
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('screens-styles', new URL('./screens.css', import.meta.url).pathname),
+  styles('roster-styles', new URL('../roster/roster.css', import.meta.url).pathname),
 ]);

@@ -4,6 +4,7 @@
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { messageLink } from '../lib/conversation.mjs';
+import { unmarked } from '../lib/markup.mjs';
 import * as text from '../lib/text.mjs';
 import { number, span, t, until } from '../lib/i18n.mjs';
 import { state } from '../model.mjs';
@@ -26,7 +27,7 @@ export const isMe = (p) => p.id === /** @type {{id?: string}} */ (state.me ?? {}
 export function quote(q) {
   const words = () => {
     if (q.gone || until(q.expires) <= 0) return t('talk.quote.text');
-    return text.snippet(q.text, 200) || t(`talk.quote.${['file', 'location', 'call'].includes(q.type ?? '') ? q.type : 'text'}`);
+    return text.snippet(unmarked(q.text ?? ''), 200) || t(`talk.quote.${['file', 'location', 'call'].includes(q.type ?? '') ? q.type : 'text'}`);
   };
   const quotedText = aged(q.expires, words);
   quotedText.removeAttribute('title');

@@ -4,6 +4,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { ago, clock, fullTime, t, until } from '../lib/i18n.mjs';
 import { on, poke, state } from '../model.mjs';
+import { addToBar, post, removeFromBar } from './notices.mjs';
 import { aged, button, linkButton } from './parts.mjs';
 
 const when = (time) => (until(time) < 20 * 3600 ? clock(time) : fullTime(time));
@@ -11,7 +12,7 @@ const when = (time) => (until(time) < 20 * 3600 ? clock(time) : fullTime(time));
 export function banner() {
   const words = h('p', { class: 'banner-words', role: 'status', id: 'banner-words' });
   const el = h('div', { class: 'banner', id: 'banner' }, words);
-  const silence = h('p', { class: 'sound-hint silence', role: 'status', id: 'silence' }); // no other bar displaces it
+  const silence = h('p', { class: 'sound-hint silence', role: 'status', id: 'silence' });
   const paint = () => {
     const [kind, content] = say();
     el.className = `banner ${kind}${state.outdated ? ' outdated' : ''}`;
@@ -23,10 +24,14 @@ export function banner() {
     const action = state.connection === 'down' ? awayAction()
       : state.outdated ? button(t('banner.reload'), () => location.reload(), { kind: 'banner-action' }) : null;
     if (action) el.append(action);
+    const rank = kind === 'down' ? kind : state.outdated ? 'outdated' : kind === 'alone' && !b.silent_until ? kind : 'network';
+    post(el, rank, rank === 'network' ? [] : [{ key: 'node', words: words.textContent, open: action && (() => action.click()) }]);
+    post(silence, b?.silent_until ? 'silence' : '', [{ key: 'silence', words: silence.textContent }]);
   };
-  const leave = on(['status', 'connection', 'session'], paint);
+  const stop = on(['status', 'connection', 'session'], paint);
+  addToBar(silence, el);
   paint();
-  return { el, silence, leave };
+  return { leave: () => { stop(); [el, silence].forEach(removeFromBar); } };
 }
 
 const awayAction = () => (state.nodeLocked ? linkButton(t('banner.unlock'), '/c/?locked', { kind: 'banner-action' }) : button(t('error.try_again'), poke, { kind: 'banner-action' }));

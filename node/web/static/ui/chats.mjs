@@ -6,7 +6,7 @@ import * as text from '../lib/text.mjs';
 import { now, shortTime, t } from '../lib/i18n.mjs';
 import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
-import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, onDemand, precedenceOf, shortID, stateMark, talkModules, tone } from './parts.mjs';
+import { announce, badgeText, emptyState, hasTwin, iconButton, isOwn, linkButton, nameText, onDemand, precedenceOf, shortID, stateMark, talkModules, tone } from './parts.mjs';
 import { slots } from './slots.mjs';
 
 const STEP = 50; // rows that are drawn at once; scrolling brings the next
@@ -89,26 +89,16 @@ function paint({ search, list, note, losses, news, shown }) {
   const talked = new Set(all.map((c) => c.with?.id));
   const people = (state.users ?? []).filter((u) => !talked.has(u.id)).map((u) => ({ in: withPerson(u.id), with: u }));
   const begun = (c) => state.unsent.has(c.in) || draft(c, here); // the node knows nothing of a first message that is not sent
-  const items = (wanted ? [...all, ...people].filter(named) : [...people.filter(begun), ...all]).slice(0, shown);
+  const listed = (c) => !onlyTracked(c) || begun(c) || here === hrefOf(c);
+  const items = (wanted ? [...all, ...people].filter(named) : [...people.filter(begun), ...all.filter(listed)]).slice(0, shown);
   const today = new Date(now()).toDateString();
-  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${twin(c.with)}${state.unsent.get(c.in)}${draft(c, here)}`, (c) => (c.id || begun(c) ? conversationRow(c, here) : personRow(c, here)));
+  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${hasTwin(c.with)}${state.unsent.get(c.in)}${draft(c, here)}`, (c) => (c.id || begun(c) ? conversationRow(c, here) : personRow(c, here)));
   note.hidden = items.length > 0;
   if (!items.length) replace(note, nothing(wanted, search.value));
 }
 
-const namesakes = new WeakMap(); // by the list of users: how many read like each name
-
-/** As hasTwin, without a look at all users for each row. */
-function twin(person) {
-  const users = state.users;
-  if (!users || !person) return false;
-  if (!namesakes.has(users)) {
-    const ids = new Map();
-    for (const u of users) ids.set(text.sameness(u.name), [...ids.get(text.sameness(u.name)) ?? [], u.id]);
-    namesakes.set(users, ids);
-  }
-  return Boolean(person.name && namesakes.get(users).get(text.sameness(person.name))?.some((id) => id !== person.id));
-}
+/** Whether a direct chat holds nothing but the position that a TAK client sends to everybody. */
+const onlyTracked = (c) => !isRoom(c.in) && Boolean(c.last?.location?.live && c.last.location.callsign) && !c.unread && !c.pinned;
 
 /** What was typed to a conversation and not sent; the open one shows it itself. */
 const draft = (c, here) => (here === hrefOf(c) || here === `#/chats/u/${c.with?.id}` ? '' : text.label(state.drafts.get(c.in)?.text?.trim(), 120));
@@ -129,7 +119,7 @@ function conversationRow(c, here) {
   return h('li', h('a', { class: loud(c) ? 'row unread' : 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
     face(c),
     h('span', { class: 'row-main' },
-      h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), twin(c.with) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null, h('span', { class: 'row-time' }, c.last ? shortTime(c.last.began ?? c.last.sent) : '')),
+      h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), hasTwin(c.with) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null, h('span', { class: 'row-time' }, c.last ? shortTime(c.last.began ?? c.last.sent) : '')),
       h('span', { class: 'row-bottom' },
         typed && !c.unread ? [h('span', { class: 'mark wait draft' }, t('chats.draft')), h('bdi', { class: 'row-text' }, typed)] : [typed ? h('span', { class: 'mark wait draft' }, t('chats.draft')) : null, lastLine(c)],
         unsent(c), ['pinned', 'muted'].map((mark) => c[mark] && [icon(mark), h('span', { class: 'vh' }, t(`chats.${mark}`))]),
@@ -145,7 +135,8 @@ function unsent(c) {
 
 function lastLine(c) {
   const m = c.last;
-  if (!m || m.location?.live) return h('span', { class: 'row-text' }, m ? '' : t('chats.no_messages'));
+  if (!m) return h('span', { class: 'row-text' }, t('chats.no_messages'));
+  if (m.location?.live) return [typeIcon(m), h('span', { class: 'row-text' }, t('position.title'))];
   const p = precedenceOf(m);
   const mine = isOwn(m) && !isNotes(c);
   return [
@@ -162,7 +153,7 @@ function personRow(c, here) {
   return h('li', h('a', { class: 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
     face(c),
     h('span', { class: 'row-main' },
-      h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), isNotes(c) ? null : h('code', { class: 'row-id' }, shortID(c.with.id))),
+      h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), hasTwin(c.with) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null),
       h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, isNotes(c) ? t('chats.notes_what') : t('people.write', { name: title(c) }))))));
 }
 

@@ -6,6 +6,7 @@ import { ago, t } from '../lib/i18n.mjs';
 import { act, on, stuck, writeAgain } from '../model.mjs';
 import { aged, announce, button, canRecall, canRetry, dialog, errorText, hintText, name, nameText, precedenceChip, precedenceOf, reasonText, stateMark, stateMeaning } from './parts.mjs';
 import { preview } from './line.mjs';
+import { addToBar, post, removeFromBar } from './notices.mjs';
 
 let open = false;
 
@@ -18,13 +19,15 @@ export function failuresBar() {
     const n = stuck().filter((m) => m.state !== 'waiting-for-keys').length; // those go by themselves
     const words = n ? t('failures.bar', { n }) : t('failures.waiting', { n: all });
     el.hidden = all === 0;
+    post(el, all ? 'failures' : '', [{ key: 'failures', words, open: stepThrough }]);
     if (words === shown) return; // what is made anew under a finger is not pressed
     shown = words;
     replace(el, icon(n ? 'warn' : 'waiting-for-keys'), h('span', { class: 'failures-words' }, words), h('span', { class: 'failures-go' }, t('failures.step')));
   };
-  const leave = on(['failures', 'session'], paint);
+  const stop = on(['failures', 'session'], paint);
+  addToBar(el);
   paint();
-  return { el, leave };
+  return { leave: () => { stop(); removeFromBar(el); } };
 }
 
 /** Opens the stepper. */

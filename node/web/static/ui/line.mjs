@@ -3,8 +3,11 @@
 import * as text from '../lib/text.mjs';
 import { shownName } from '../lib/folder.mjs';
 import { span, t } from '../lib/i18n.mjs';
+import { unmarked } from '../lib/markup.mjs';
 import { isOwn } from '../model.mjs';
 import { lengthOf, minutes } from '../voice/note.mjs';
+
+const MAX_SOURCE = 1000; // characters of a text from which its summary is made
 
 /**
  * The fields of an API message that a summary uses.
@@ -30,7 +33,7 @@ export function preview(m) {
   if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
   if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.snippet(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);
-  return text.snippet(m.text, 160);
+  return text.snippet(unmarked(m.text?.slice(0, MAX_SOURCE) ?? ''), 160);
 }
 
 const OUTCOMES = ['starting', 'completed', 'missed', 'cancelled', 'declined'];

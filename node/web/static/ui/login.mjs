@@ -61,7 +61,7 @@ function build({ again, why, user, unsent }) {
           h('p', { class: 'login-door' }, button(t('login.link'), () => linking().then((m) => m.redeem(), () => replace(error, t('error.unreachable'))), { kind: 'quiet', id: 'login-link' })),
           h('p', { class: 'login-door' }, h('a', { id: 'login-sheet', class: 'button quiet', href: '/c/#restore' }, t('login.sheet'))),
           h('p', { class: 'login-door' }, h('a', { id: 'login-door', class: 'button quiet', href: '/c/' }, t('door.code'))),
-          h('p', { class: 'quiet' }, t('login.intro'))))));
+          h('p', { class: 'quiet' }, t('login.forgotten')), h('p', { class: 'quiet' }, t('login.intro'))))));
   return { el, name, password, error, submitButton, where };
 }
 

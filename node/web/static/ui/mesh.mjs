@@ -1,4 +1,4 @@
-// Who is near: a picture of this node and its neighbours, and a card for each.
+// The links of this node: a picture of its neighbours, and a card for each. People are in roster/.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
@@ -17,7 +17,7 @@ export function meshView() {
   const past = h('div', { class: 'past' });
   const [near, lately] = [h('h2', t('mesh.near')), h('h2', t('mesh.contacts'))];
   const note = h('div', { hidden: true });
-  const el = h('section', { class: 'page mesh' }, headBelowMore(t('mesh.title')), note,
+  const el = h('section', { class: 'page mesh' }, headBelowMore(t('mesh.title'), 'status'), note,
     h('div', { class: 'mesh-top' }, image, h('section', { class: 'mesh-past' }, lately, past)), near, list);
   let refusal = ''; // guests may not list neighbours
   const paint = () => {
@@ -26,7 +26,7 @@ export function meshView() {
     near.hidden = nodes.length === 0;
     if (!nodes.length) replace(note, state.nodes === null ? h('p', { class: 'empty' }, refusal || t('chats.loading')) : emptyState('mesh', t('mesh.empty_title'), t('mesh.empty')));
     replace(image, picture(state.status?.name ? text.label(state.status.name, 40) : t('mesh.self'), nodes.map(drawn)));
-    reconcile(list, nodes, (n) => n.id, (n) => JSON.stringify([n, currentLanguage()]), card);
+    reconcile(list, nodes, (n) => n.id, (n) => JSON.stringify([n, sharesName(n), currentLanguage()]), card);
   };
   const paintPast = () => {
     const open = past.querySelector('details')?.open ?? false;
@@ -57,6 +57,8 @@ const sorted = (nodes) => [...nodes].sort((a, b) => closeness(b) - closeness(a) 
 
 const nodeName = (n) => (n.name ? text.label(n.name, 40) : shortID(n.id));
 
+const sharesName = (n) => Boolean(n.name) && state.nodes.some((other) => other.id !== n.id && other.name === n.name);
+
 const condition = (n) => (n.blocked ? 'blocked' : n.up ? 'up' : n.in_reach ? 'reach' : 'down');
 
 const CLASSES = ['lan', 'wifi', 'radio'];
@@ -80,7 +82,7 @@ function card(n) {
   return h('li', { class: `card node ${c}` },
     h('header', { class: 'node-head' },
       h('span', { class: `mark ${c === 'up' ? 'good' : 'wait'}` }, icon(c === 'reach' ? 'node' : c), t(`mesh.${c}`)),
-      h('bdi', { class: 'node-name' }, nodeName(n)), n.name ? h('code', shortID(n.id)) : null, h('span', { class: 'chip' }, className(n))),
+      h('bdi', { class: 'node-name' }, nodeName(n)), sharesName(n) ? h('code', shortID(n.id)) : null, h('span', { class: 'chip' }, className(n))),
     h('p', { class: 'node-line' }, since, ' · ', n.last_heard ? aged(n.last_heard, (time) => t('mesh.heard', { ago: ago(time) })) : t('mesh.never')),
     h('p', { class: 'node-line carried-line' }, Number.isFinite(n.tx_bytes) ? carried(n.tx_bytes, n.rx_bytes) : null));
 }

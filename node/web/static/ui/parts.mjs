@@ -24,10 +24,19 @@ export const nameText = (person) => text.label(person?.name || person?.id?.slice
 
 export const shortID = (id) => text.label(String(id ?? '').slice(0, 8));
 
+const namesakes = new WeakMap(); // by the list of users: the ids that read like each name
+
 /** Whether somebody else known here has a name that reads the same. */
 export function hasTwin(person) {
+  const users = state.users;
   const like = text.sameness(person?.name);
-  return like !== '' && (state.users ?? []).some((u) => u.id !== person.id && text.sameness(u.name) === like);
+  if (!users || !like) return false;
+  if (!namesakes.has(users)) {
+    const ids = new Map();
+    for (const u of users) ids.set(text.sameness(u.name), [...ids.get(text.sameness(u.name)) ?? [], u.id]);
+    namesakes.set(users, ids);
+  }
+  return Boolean(namesakes.get(users).get(like)?.some((id) => id !== person.id));
 }
 
 /** Marks beside a name that could be taken for another's. */

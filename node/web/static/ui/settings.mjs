@@ -1,8 +1,9 @@
 // Appearance, language, keyboard, and the user's account.
 import { h } from '../lib/dom.mjs';
 import { currentLanguage, LANGUAGES, t } from '../lib/i18n.mjs';
+import { state } from '../model.mjs';
 import { accountCards } from './account.mjs';
-import { button, choice } from './parts.mjs';
+import { button, choice, linkButton } from './parts.mjs';
 import { help } from './help.mjs';
 import { policyCard } from './policy.mjs';
 import { alertingCard } from '../screens/alerting.mjs';
@@ -22,6 +23,8 @@ export function settingsView({ onlanguage, onlogout }) {
       choice(t('settings.language'), 'language', LANGUAGES.map((l) => ({ value: l.code, label: l.name })), currentLanguage(), onlanguage),
       h('p', { class: 'quiet' }, t('settings.language.note'))),
     alerting.el, accountCards({ onlogout }), policyCard(),
+    h('section', { class: 'card' }, h('h2', t('more.admin')), h('div', { class: 'actions' }, linkButton(t('door.config'), '/c/#config', { id: 'more-config' }),
+      !state.status?.has_admin && linkButton(t('settings.become_admin'), `/c/${location.search}#admin`, { id: 'become-admin' }))),
     h('section', { class: 'card' }, h('h2', t('settings.keys')), button(t('settings.keys_show'), help)),
     h('section', { class: 'card' }, h('h2', t('settings.handbook')), h('p', { class: 'quiet' }, t('settings.handbook.note')),
       h('a', { class: 'button', href: '/handbook/', target: '_blank' }, t('settings.handbook_open'))));

@@ -11,9 +11,10 @@ import { badgeText, button, callModules, conferenceRows, details, mapModules, on
 import { banner } from './banner.mjs';
 import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
+import { noticeBar } from './notices.mjs';
 
 const NAV = ['chats', 'map', 'people', 'files', 'more'];
-const BELOW_MORE = ['mesh', 'status', 'settings', 'node'];
+const BELOW_MORE = ['devices', 'mesh', 'status', 'settings', 'node'];
 const panelModules = onDemand('../panel/panel.mjs');
 const SCREENS = [...NAV.slice(1), ...BELOW_MORE];
 const BADGES = { chats: 'nav-badge', more: 'nav-warn' };
@@ -59,7 +60,7 @@ async function fetchTheRest(s) {
   if (!state.conversations || s.fetching) return;
   s.fetching = true;
   const watch = (alerts) => {
-    if (!s.left && !s.watching) s.parts.push(s.watching = { leave: alerts.watch(s.alerts, s.soundHint) });
+    if (!s.left && !s.watching) s.parts.push(s.watching = { leave: alerts.watch() });
   };
   const sos = (place) => {
     if (!s.left && !s.sos) s.parts.push(s.sos = { leave: place.mount(s.el.querySelector('.top')) });
@@ -76,12 +77,9 @@ async function fetchTheRest(s) {
 }
 
 function build(s) {
-  const [top, bar] = [banner(), failuresBar()];
   s.list = chatList();
-  s.alerts = h('div', { class: 'alert-bar', id: 'alert', role: 'alert' });
-  s.soundHint = h('p', { class: 'sound-hint', id: 'sound-hint' });
   s.calls = h('div', { class: 'call-bar', id: 'call', role: 'region', 'aria-label': t('call.title'), hidden: true });
-  s.parts.push(top, bar, s.list);
+  s.parts.push(banner(), failuresBar(), s.list);
   s.main = h('div', { class: 'main', id: 'main', tabindex: '-1' });
   s.side = h('section', { class: 'side', id: 'side', 'aria-label': t('nav.beside'), hidden: true });
   s.sideKey = h('button', { type: 'button', class: 'nav-item side-key', id: 'side-key', hidden: true, onclick: () => { beside = !beside; placeMap(s); } },
@@ -92,7 +90,7 @@ function build(s) {
     (s.main.getClientRects().length ? s.main : s.list.search).focus();
   };
   s.el = h('div', { class: 'shell', id: 'shell' },
-    h('header', { class: 'top' }, h('a', { class: 'skip', href: '#main', onclick: skip }, t('app.skip')), h('div', { class: 'bars' }, s.alerts, s.calls, top.silence, top.el, bar.el, s.soundHint)),
+    h('header', { class: 'top' }, h('a', { class: 'skip', href: '#main', onclick: skip }, t('app.skip')), h('div', { class: 'bars' }, noticeBar, s.calls)),
     s.nav, h('main', { class: 'panes' }, s.list.el, s.main, s.side));
 }
 

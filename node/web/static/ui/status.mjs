@@ -6,14 +6,14 @@ import { ago, has, now, number, span, t } from '../lib/i18n.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { aged, bytes, facts, percent, percentText, progress } from './parts.mjs';
-import { headBelowMore } from '../screens/more.mjs';
+import { headBelowMore, screenRow } from '../screens/more.mjs';
 import { remedyLink } from '../screens/remedies.mjs';
 
 const NEARLY_FULL = 90; // percent
 
 export function statusView() {
   const body = h('div', { class: 'status-body' });
-  const el = h('section', { class: 'page status' }, headBelowMore(t('status.title')), body);
+  const el = h('section', { class: 'page status' }, headBelowMore(t('status.title')), h('ul', { class: 'more cards' }, screenRow('mesh')), body);
   const paint = () => replace(body, state.status ? content(state.status) : h('p', { class: 'empty' }, t('chats.loading')));
   const leave = model.on(['status', 'connection', 'session'], paint);
   const timer = setInterval(() => model.soon('status'), 5000);

@@ -6,6 +6,7 @@ import { icon } from '../lib/icons.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
 import { forbidden, state } from '../model.mjs';
 import { copy } from '../talk/copy.mjs';
+import { everybodyTitle, isEverybody, loadEverybody } from '../report/everybody.mjs';
 import { announce, choice, dialog, iconButton, nameText } from '../ui/parts.mjs';
 import { forbiddenBy, passwordForm } from './forms.mjs';
 import { settingsLinks } from './trackers.mjs';
@@ -19,6 +20,7 @@ const APPS = [{ id: 'ntfy', name: 'ntfy' }, { id: 'owntracks', name: 'OwnTracks'
 const CHATS = 11; // the most recent, besides Everybody
 
 export function open() {
+  loadEverybody();
   const { body } = dialog(t('more.apps'), { cls: 'watch-dialog' });
   const show = (/** @type {App} */ app, /** @type {unknown} */ content) => {
     const view = h('div', { tabindex: '-1' }, h('h3', app.name), content);
@@ -35,7 +37,7 @@ export function open() {
 function form(app, created) {
   if (app.tracks && forbidden('location')) return forbiddenBy(forbidden('location'));
   let to = app.tracks ? 'everybody' : undefined;
-  const chats = [{ value: 'everybody', label: t('apps.everybody') }, ...(state.conversations ?? []).slice(0, CHATS).map((c) => ({ value: c.in, label: nameText(c.with) }))];
+  const chats = [{ value: 'everybody', label: nameText({ name: everybodyTitle() ?? t('apps.everybody') }) }, ...(state.conversations ?? []).filter((c) => !isEverybody(c)).slice(0, CHATS).map((c) => ({ value: c.in, label: nameText(c.with) }))];
   return [h('p', t('apps.keys')), app.tracks && choice(t('apps.to'), 'app-to', chats, to, (/** @type {string} */ value) => { to = value; }), app.tracks && h('p', t('apps.send_only')),
     passwordForm('app', t('apps.connect'), async (password) => created((await call('POST', '/apps', { body: { app: app.id, in: to, lang: currentLanguage(), password, send_only: app.tracks }, quiet: true })).token))];
 }

@@ -5,6 +5,7 @@ import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
 import { chosen } from '../alerts/choices.mjs';
 import { soundWithheld } from '../alerts/signal.mjs';
+import { noticeBar, post, removeFromBar } from '../ui/notices.mjs';
 import { iconButton } from '../ui/parts.mjs';
 import { refused } from './awake.mjs';
 import { duty } from './load.mjs';
@@ -40,10 +41,10 @@ export function showBar(alarms, { silence, endWatch }, away) {
   const list = alarms.standing.filter((a) => (locked || a.kind === 'LOST') && (attended || alarms.repeating()));
   const [first] = list;
   if (!attended && !first) {
-    bar.remove();
+    if (bar.parentElement) removeFromBar(bar);
     return;
   }
-  const place = (first && [...document.querySelectorAll('dialog[open]')].at(-1)) || document.querySelector(locked ? '#gate .login-card' : '#shell .bars');
+  const place = (first && [...document.querySelectorAll('dialog[open]')].at(-1)) || (locked ? document.querySelector('#gate .login-card') : noticeBar);
   if (bar.parentElement !== place) place?.prepend(bar);
 
   const [title, repeats] = [[...new Set(list.map(titleOf))].join(' · '), Boolean(alarms.repeating())];
@@ -60,6 +61,12 @@ export function showBar(alarms, { silence, endWatch }, away) {
   const heading = t(duty.watcher ? 'watch.on' : away ? 'watch.phone.away' : 'watch.phone');
   paint(status, [attended, locked, heading, caveats], () => attended && [icon('eye'), h('p', h('b', heading), caveats.map((c) => [' · ', h('span', c)])),
     locked && Boolean(duty.watcher) && h('button', { type: 'button', class: 'button quiet', id: 'watch-leave', onclick: endWatch }, t('watch.end'))]);
+
+  const losses = list.map((a) => ({ key: a.id, title: titleOf(a), words: t(`watch.todo.${a.id}`) }));
+  const doubts = caveats.length ? [{ key: 'watch', title: heading, words: caveats.join(' · ') }] : [];
+  if (locked) post(bar, '');
+  else if (first) post(bar, repeats ? 'sounding' : 'lost', losses);
+  else post(bar, 'watch', doubts);
 
   const speaks = Boolean(duty.watcher) && locked && duty.jobs.has('ptt') && !list.some((a) => a.id === 'login');
   paint(talk, [speaks], () => speaks && talkButton());

@@ -4,7 +4,6 @@ export default {
   'alert.emergency': 'EMERGENCY',
   'alert.call': 'Call',
   'alert.open': 'Open',
-  'alert.more': '+{n} more',
   'alert.silence': 'Silence the alert',
   'alert.in': '{name} in {room}',
   'alert.message': 'New message',

@@ -13,7 +13,7 @@ export default {
   'linking.out.copying': 'Linked. Stay logged in while your history is copied.',
   'linking.out.done': 'Linked. New messages reach you on both nodes.',
   'linking.out.failed': 'This code has ended. Open this screen again for a new one.',
-  'linking.where': 'On the node that has your account, open More, then “Link another node”. If that node is unreachable, use your recovery sheet instead.',
+  'linking.where': 'On the node that has your account, open More, Devices, then “Link another node”. If that node is unreachable, use your recovery sheet instead.',
   'linking.password': 'Your password on that node',
   'linking.submit': 'Link and log in',
   'linking.searching': 'Contacting your node …',

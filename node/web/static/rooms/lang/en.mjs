@@ -106,7 +106,6 @@ export default {
   'room.lost.accept': 'Accept the answer',
   'room.admin': 'An admin of the network',
   'room.key_changed': 'The key of {name} has changed. Verify it before you trust it.',
-  'room.default.newcomers': 'A policy says who is here. New members cannot read earlier messages.',
   'room.step.delete': '{by} deleted it for all',
   'room.step_newcomers': '{step}. New members cannot read earlier messages.',
   'room.step_void': '{step} (not applied: no longer permitted)',
