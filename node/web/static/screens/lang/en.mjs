@@ -221,7 +221,7 @@ export default {
   'mesh.blocked_short': 'blocked',
   'mesh.since_up': 'linked for {span}',
   'mesh.since_down': 'unreachable for {span}',
-  'mesh.heard': 'heard {ago}',
+  'mesh.heard': 'node heard {ago}',
   'mesh.never': 'never heard',
   'mesh.tx': 'sent',
   'mesh.rx': 'received',
