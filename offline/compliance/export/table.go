@@ -5,10 +5,10 @@ import (
 	"io"
 	"regexp"
 	"strconv"
-	"strings"
 
 	"outrider/offline/compliance"
 	"outrider/offline/compliance/inquiry"
+	sheet "outrider/offline/table"
 )
 
 // Lines returns a Writer that exports the journal lines unchanged.
@@ -38,15 +38,7 @@ type table struct {
 	cast *inquiry.Cast
 }
 
-// row writes a row with every cell quoted. Spreadsheets guess the separator from the character
-// after the first closing quote. If only some cells were quoted, a message's text could
-// determine that guess.
-func (t table) row(cells ...string) error {
-	for i, c := range cells {
-		cells[i] = `"` + strings.ReplaceAll(c, `"`, `""`) + `"`
-	}
-	return t.lines.Add([]byte(strings.Join(cells, ",")), nil)
-}
+func (t table) row(cells ...string) error { return t.lines.Add([]byte(sheet.Line(cells...)), nil) }
 
 func (t table) Add(_ []byte, r *compliance.Record) error {
 	copied := ""
@@ -55,29 +47,16 @@ func (t table) Add(_ []byte, r *compliance.Record) error {
 	}
 	lat, lon := position(r)
 	return t.row(
-		strconv.FormatUint(r.X().N, 10), escapeFormula(r.TimeISO), escapeFormula(Kind(r)), asText(r.Sender), asText(r.Receiver), asText(Text(r)), escapeFormula(copied), lat, lon,
-		escapeFormula(r.About()), escapeFormula(r.MessageID), escapeFormula(r.VGroupID), asText(t.cast.Title(r)), asText(names(t.cast.Witnesses(r))),
+		strconv.FormatUint(r.X().N, 10), escapeFormula(r.TimeISO), escapeFormula(Kind(r)), sheet.AsText(r.Sender), sheet.AsText(r.Receiver), sheet.AsText(Text(r)), escapeFormula(copied), lat, lon,
+		escapeFormula(r.About()), escapeFormula(r.MessageID), escapeFormula(r.VGroupID), sheet.AsText(t.cast.Title(r)), sheet.AsText(names(t.cast.Witnesses(r))),
 	)
 }
 
-var (
-	formula = regexp.MustCompile(`^[\s\pZ\pC]*[=+\-@＝＋－＠]|^[\t\r\n]`)
-	// nonText matches what a spreadsheet might read as a number, date, boolean or error.
-	nonText = regexp.MustCompile(`^\PL|^(?i:true|false)\s*$|^(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[\s\-/.,]*\d`)
-)
+var formula = regexp.MustCompile(`^[\s\pZ\pC]*[=+\-@＝＋－＠]|^[\t\r\n]`)
 
 // escapeFormula prefixes an apostrophe if a spreadsheet would evaluate cell as a formula.
 func escapeFormula(cell string) string {
 	if formula.MatchString(cell) {
-		return "'" + cell
-	}
-	return cell
-}
-
-// asText prefixes an apostrophe if a spreadsheet would read user text as another type; grid
-// 0451 must not become 451. A program recovers the text by removing one leading apostrophe.
-func asText(cell string) string {
-	if nonText.MatchString(cell) {
 		return "'" + cell
 	}
 	return cell
