@@ -15,7 +15,7 @@ import (
 // closed to tokens until it is added here.
 var tokenOptions = []string{
 	"files", "max-file", "preview-types", "tak-team", "tak-role", "tak-maps", "read-receipts", "confirm-within", "typing",
-	"last-seen", "links", "audio", "video", "tcp-only", "tag", "quick-answer", "form",
+	"last-seen", "links", "audio", "video", "tcp-only", "tag", "quick-answer", "form", "must-act",
 }
 
 // checkToken refuses a version c that the request's admin token, if it has one, may not sign.

@@ -49,6 +49,33 @@ func (s Switches) Forms() (forms []Form) {
 	return forms
 }
 
+// Actors returns the names of those who must act on the user's reports of a form, with commas
+// between them, or "".
+func (s Switches) Actors(form string) string {
+	for _, line := range SplitLines(s.MustAct) {
+		if name, names, _ := strings.Cut(line, "="); strings.EqualFold(name, form) {
+			return names
+		}
+	}
+	return ""
+}
+
+func readMustAct(line string) (key, canonical string, err error) {
+	form, list, _ := strings.Cut(line, "=")
+	form = strings.ToUpper(strings.TrimSpace(form))
+	var names []string
+	for name := range strings.SplitSeq(list, ",") {
+		names = append(names, strings.Join(strings.Fields(name), " "))
+	}
+	switch {
+	case !formName.MatchString(form) || !oneLine(line, len(line)) || slices.Contains(names, ""):
+		return "", "", errors.New("write a form and the names of people, such as MEDEVAC=Medic, Lead")
+	case form == "SOS":
+		return "", "", errors.New("an SOS always asks everybody")
+	}
+	return form, form + "=" + strings.Join(names, ", "), nil
+}
+
 func readForm(line string) (key, canonical string, err error) {
 	f, err := parseForm(line)
 	return f.Name, line, err

@@ -68,7 +68,7 @@ const (
 	maxRemoved = 32
 )
 
-func (s Switch) bit() uint64 { return 1 << s.key }
+func (s Switch) bit() uint64 { return 1 << cmp.Or(s.bitOf, s.key) }
 
 func memberMark(id identity.UserID) mark { return mark(id) }
 func roomMark(title string) mark         { return titleMark("room", title) }

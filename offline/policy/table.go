@@ -40,6 +40,7 @@ type Switches struct {
 	Tag          string        // see ReadTag
 	QuickAnswers string        // one per line
 	ReportForms  string        // one per line; see Forms
+	MustAct      string        // one line per form; see Actors
 	CorePins     string        // additional keys that the core's servers may present; see State.Core
 	CoreVia      string        // routes to the core, in order
 
@@ -112,8 +113,11 @@ type Switch struct {
 	// field is empty, changes are described with Says.
 	may string
 	// key is the option's key in the map of switches of an encoded policy. It is 0 for an
-	// option that has a top-level key there. It is also a bit of edit.Fields, so it is at most 60.
+	// option that has a top-level key there. It is also its bit of edit.Fields, which has none above 60.
 	key uint64
+	// bitOf is the key of a related option, whose bit an option with a higher key shares. Concurrent
+	// changes of the two then conflict, so that each gets its stricter value.
+	bitOf uint64
 	// lost is the option's value while a node's policies are damaged. Empty means the default.
 	lost  string
 	field // formats, parses, merges and encodes the value
@@ -195,6 +199,8 @@ var Table = []Switch{
 		Help: "a text that members send with one tap; all of them, 10 at most; none", Says: "the quick answers are %s"},
 	{Name: "form", key: 33, field: keyedLines(readForm, func(c *Config) *string { return &c.Switches.ReportForms }),
 		Help: "a report form, for example \"LOGSTAT/priority: Water; Fuel=green|amber|red\"; repeatable; none", Says: "the added report forms are %s"},
+	{Name: "must-act", key: 70, bitOf: 33, field: keyedLines(readMustAct, func(c *Config) *string { return &c.Switches.MustAct }),
+		Help: "who is asked to take the members' reports of a form, for example \"MEDEVAC=Medic, Lead\"; repeatable; none", Says: "those who must act on reports are %s"},
 	{Name: "password-length", key: 46, field: count(12, 128, larger, func(c *Config) *uint16 { return &c.Switches.PasswordLength }),
 		Help: "the minimum length of a new password, 12 to 128; 0: the built-in 12", Says: "new passwords have at least %s characters"},
 	{Name: "password-classes", key: 47, field: count(2, 4, larger, func(c *Config) *uint16 { return &c.Switches.PasswordClasses }),

@@ -45,6 +45,7 @@ var examples = map[string][3]string{
 	"tag":           {"green:UNCLASSIFIED", "red:SECRET", "red:SECRET"},
 	"quick-answer":  {"Wilco\nNegative", "Say again\nWilco", "Wilco\nNegative\nSay again"},
 
+	"must-act":         {"SITREP=Lead", "MEDEVAC=Ann, Ben", "MEDEVAC=Ann, Ben\nSITREP=Lead"},
 	"password-length":  {"14", "20", "20"},
 	"password-classes": {"3", "2", "3"},
 	"lockout-after":    {"5", "0", "5"},
@@ -112,6 +113,7 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		"core-via":      {"socks5h://b:1/, Direct": "socks5://b:1,direct", "http://a:1 login": "", "http://u:p@a:1": "", "http://a": "", "": ""},
 		"tak-callsign":  {" ann = SIX \nA-{name}": "A-{name}\nann=SIX", "SIX": "", "ann=": "", "ann=A\nAnn=B": "", "A{name}\nB{name}": ""},
 		"tak-team":      {"dark blue": "Dark Blue", "pink": ""},
+		"must-act":      {" medevac = Ann ,Ben  Lee": "MEDEVAC=Ann, Ben Lee", "MEDEVAC": "", "MEDEVAC=": "", "MEDEVAC=Ann,": "", "=Ann": "", "sos=Ann": "", "A=x\na=y": ""},
 		"form":          {" Log: A; B=x|y; ": "Log: A; B=x|y;", "LOG": "", "LOG:": "", "medevac: A": "", "L/soon: A": "", "L: A; a": "", "L: A=x|": "", "L: A:B": "", "L: 1. A": "", "L: A\nl: B": ""},
 		"tak-channel":   {"Ops\nOps": "Ops", "a\tb": ""},
 		"tak-pref":      {"a = b=c": "a=b=c", "a": "", "a:int=x": "", "a:float=NaN": "", "caLocation=x": "", "atakUpdateServerUrl=x": "", "a=" + strings.Repeat("ü", 2000): ""},

@@ -4,7 +4,7 @@
 /** The options of each section. All others, also those of later releases, are advanced. */
 export const SECTIONS = {
   features: ['files', 'location', 'map', 'audio', 'video', 'atak', 'guests'],
-  messages: ['quick-answer', 'tag', 'max-lifetime', 'max-file', 'keep-days', 'confirm-within', 'form'],
+  messages: ['quick-answer', 'tag', 'max-lifetime', 'max-file', 'keep-days', 'confirm-within', 'form', 'must-act'],
   privacy: ['read-receipts', 'typing', 'last-seen', 'previews', 'links', 'keep-tracks'],
   logins: ['password-change', 'reauthenticate', 'remember-browsers', 'offline-chats', 'offline-plain', 'visits', 'watch', 'phone-apps', 'password-length', 'password-classes', 'lockout-after', 'login-text', 'login-logo'],
   nodes: ['may-operate', 'may-erase', 'require-lock'],

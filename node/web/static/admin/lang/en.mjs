@@ -272,6 +272,8 @@ export default {
   'admin.switch.previews': 'Texts in notifications',
   'admin.switch.links': 'Clickable links',
   'admin.switch.link-previews': 'Previews of web pages from',
+  'admin.switch.must-act': 'Who must act on reports',
+  'admin.hint.must-act': 'One form per line, such as MEDEVAC=Medic, Lead',
   'admin.switch.confirm-within': 'Alert the sender of an unconfirmed urgent message after',
   'admin.hint.confirm-within': 'For example 2m or 1h. The default is 5m.',
   'admin.switch.max-lifetime': 'Maximum message lifetime',
