@@ -18,6 +18,9 @@ type Item struct {
 	Body     []byte `cbor:"3,keyasint,omitempty"` // empty if the item is deleted
 	Lead     uint64 `cbor:"4,keyasint,omitempty"` // added to the timestamp to give the version
 	Personal bool   `cbor:"5,keyasint,omitempty"` // each author has a separate item under this key
+	// Span is 1 plus the distance of this version from the first one after the item's last deletion.
+	// It is set for a personal item, except by releases 1 to 4.
+	Span uint64 `cbor:"9,keyasint,omitempty"`
 }
 
 // Limits of an item.

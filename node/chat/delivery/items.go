@@ -49,6 +49,7 @@ func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 		t.Add(lt.undelivered.openDrops(r)...)
 	}
 	r.Ends, r.Run = lt.Elapsed()+min(100*r.TTL, int64(lt.Cfg.MaxTTL/time.Second)), lt.hist.Naps.Began()
+	r.Item.Lapsed = r.Emergency()
 	lt.eraseContent(t, r, chat.StateExpired)
 	t.Add(lt.hist.ExpiryOp(r))
 	t.Then(func() {

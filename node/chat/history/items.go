@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
@@ -31,6 +32,8 @@ type ItemRecord struct {
 	Place []byte `cbor:"20,keyasint,omitempty"`
 	// Since is chat.Item.Since, or 0 if that is this version. It is not transmitted.
 	Since uint64 `cbor:"24,keyasint,omitempty"`
+	// Lapsed marks an emergency that expired before its author ended it. It keeps its name.
+	Lapsed bool `cbor:"25,keyasint,omitempty"`
 
 	// The remaining fields are only for saved files and texts.
 	Lasting content.Lasting `cbor:"21,keyasint,omitzero"`
@@ -47,6 +50,11 @@ func (i *ItemRecord) Left() *ItemRecord {
 	if i == nil || i.Place == nil {
 		return nil
 	}
+	if i.Lapsed {
+		left := *i
+		left.Body = nil
+		return &left
+	}
 	return &ItemRecord{Item: content.Item{Lead: i.Lead}, Place: i.Place}
 }
 
@@ -60,6 +68,11 @@ func (i *ItemRecord) same(o *ItemRecord) bool {
 // Version returns the version number of an item's row. Higher is newer.
 func (r *Record) Version() uint64 {
 	return cmp.Or(r.Item.Lasting.Repeats, min(uint64(r.SentMS)+r.Item.Lead, content.MaxItemVersion))
+}
+
+// Emergency reports whether r is a version of an emergency that has its content.
+func (r *Record) Emergency() bool {
+	return r.Item != nil && r.Item.Personal && r.Prec == bundle.Flash && len(r.Item.Body) > 0
 }
 
 func (r *Record) fillItem(body []byte) error {

@@ -272,6 +272,9 @@ func (sh *Shelf) Fill(r *history.Record, p Plan) {
 	}
 	r.Type, r.Item = chat.TypeItem, &p.item
 	sh.inheritSince(r.Item, nil)
+	if p.item.Personal {
+		p.item.Span = 1 + r.Version() - firstVersion(r)
+	}
 	if content.IsSavedSpace(p.item.Space) {
 		r.Type, r.Talk.For = chat.TypeSaved, p.only
 		sh.noteSavedVersion(r)

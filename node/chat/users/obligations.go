@@ -77,7 +77,7 @@ func (ob *obligations) collect(id chat.MessageID, found map[content.MessageName]
 		open = len(m.Answers) > 0 && m.Answers[0].At.IsZero() && m.State != chat.StateExpired
 	}
 	if !open {
-		ob.open.drop(id)
+		delete(ob.open.messages, id)
 	} else if m.Withheld == "" && m.Sent.After(found[name].Sent) {
 		found[name] = m
 	}
@@ -192,6 +192,17 @@ func (ob *obligations) changeReminder(ctx context.Context, id chat.MessageID, ch
 // PersonalItems lists the personal items of all spaces, including deleted ones, by ascending
 // version. Unlike Items.List, it does not read the other objects of the map.
 func (ob *obligations) PersonalItems(ctx context.Context) (out []chat.Item, err error) {
+	all, err := ob.Personals(ctx)
+	for _, p := range all {
+		if !p.Lapsed {
+			out = append(out, p.Item)
+		}
+	}
+	return out, err
+}
+
+// Personals is like PersonalItems, and also lists the emergencies that have expired.
+func (ob *obligations) Personals(ctx context.Context) (out []items.Personal, err error) {
 	if err := ob.finder.indexer.needUrgent(ctx); err != nil {
 		return nil, err
 	}
@@ -202,14 +213,14 @@ func (ob *obligations) PersonalItems(ctx context.Context) (out []chat.Item, err 
 				continue
 			}
 			listed[name] = true
-			list, err := ob.items.List(name.space, name.key)
+			list, err := ob.items.Personals(name.space, name.key)
 			if err != nil {
 				return err
 			}
-			out = append(out, slices.DeleteFunc(list, func(i chat.Item) bool { return !i.Personal })...)
+			out = append(out, list...)
 		}
 		return nil
 	})
-	slices.SortFunc(out, func(a, b chat.Item) int { return cmp.Compare(a.Version, b.Version) })
+	slices.SortFunc(out, func(a, b items.Personal) int { return cmp.Compare(a.Version, b.Version) })
 	return out, err
 }

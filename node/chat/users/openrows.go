@@ -11,6 +11,7 @@ import (
 type openRows struct {
 	messages map[chat.MessageID]bool
 	personal map[chat.MessageID]itemName // versions of personal items, such as emergencies
+	reports  map[chat.MessageID]int64    // reports and their steps, with Record.At
 }
 
 type itemName struct{ space, key string }
@@ -18,8 +19,12 @@ type itemName struct{ space, key string }
 func (o *openRows) put(r *history.Record) {
 	if o.messages == nil {
 		o.messages, o.personal = map[chat.MessageID]bool{}, map[chat.MessageID]itemName{}
+		o.reports = map[chat.MessageID]int64{}
 	}
 	o.drop(r.Msg)
+	if mayBeReport(r) {
+		o.reports[r.Msg] = r.At
+	}
 	switch {
 	case r.Arch != nil:
 	case r.Item != nil && r.Item.Personal:
@@ -32,6 +37,7 @@ func (o *openRows) put(r *history.Record) {
 func (o *openRows) drop(id chat.MessageID) {
 	delete(o.messages, id)
 	delete(o.personal, id)
+	delete(o.reports, id)
 }
 
 // mayBeOpen is false if the row alone shows that it is no obligation.

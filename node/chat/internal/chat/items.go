@@ -57,7 +57,7 @@ type Item struct {
 	Deleted    bool // also set when it has expired
 	Personal   bool
 	Version    uint64 // higher is later, also across conversations
-	Since      uint64 // for a personal item, the first version seen here after its last deletion
+	Since      uint64 // for a personal item, the first version after its last deletion
 	Author     Person // of this version
 	Precedence bundle.Precedence
 	Changed    time.Time
