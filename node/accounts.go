@@ -17,6 +17,7 @@ import (
 	"outrider/node/internal/identity/linking"
 	"outrider/node/internal/messaging/obligations"
 	"outrider/node/internal/messaging/pocket"
+	"outrider/node/internal/messaging/reportstate"
 )
 
 func (n *member) newGuard() *access.Guard {
@@ -92,7 +93,12 @@ func (n *member) newLinking() *linking.Service {
 
 func (n *member) obligations() obligations.Service {
 	within := func(user identity.UserID) time.Duration { return n.guard.Rules(user).ConfirmWithin }
-	return obligations.Service{Now: n.clock.Shown, Session: n.session, ConfirmWithin: within}
+	return obligations.Service{Now: n.clock.Shown, Session: n.session, ConfirmWithin: within, Reports: n.reportStates()}
+}
+
+func (n *member) reportStates() reportstate.Service {
+	actors := func(sender identity.UserID, form string) string { return n.rules.State().Policy(sender).Actors(form) }
+	return reportstate.Service{Now: n.clock.Shown, Session: n.session, Actors: actors}
 }
 
 func (n *member) newPocket() *pocket.Service {

@@ -123,6 +123,7 @@ func (n *member) routes() httpd.Table {
 		packetradio.Routes(n.radios),
 		n.newPanel().Routes(),
 		reach.RoutesWithUsers(n.reach.Ping, n.peerOfUser),
+		n.reportStates().Routes(),
 		rules.PetitionRoutes(n.policies()),
 		rules.Routes(n.policies()),
 		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now, n.log), n.admin, n.guard.Confirm),

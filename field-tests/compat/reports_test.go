@@ -47,3 +47,47 @@ func TestReleasesShowReportsAndUrgentCorrections(t *testing.T) {
 		}
 	})
 }
+
+// Release 4 sends a MEDEVAC and an SOS, and reads as texts that they were taken and are done.
+func TestRelease4SeesStepsAsText(t *testing.T) {
+	t.Parallel()
+	old, now := release4.program(t), scenario.Shipped(t)
+	ctx, cancel := withLimit(t)
+	defer cancel()
+	p := newPair(t, ctx, now, old)
+	p.bob.API.ShowRooms()
+	var report wire.Message
+	must(t, p.bob.API.Do(ctx, "POST", "/v1/reports", wire.NewReport{
+		Draft: wire.Draft{In: wire.Everybody}, Form: "medevac", Fields: map[string]string{"location": "48.77,11.77", "patients": "2 urgent"},
+	}, &report))
+	must(t, p.bob.API.Do(ctx, "PUT", "/v1/objects/sos", wire.Object{Kind: "emergency", Points: [][]float64{{48, 11}}}, new(any)))
+	var table wire.ReportTable
+	must(t, scenario.Poll(ctx, "two open rows", func() (bool, error) {
+		err := p.alice.API.Do(ctx, "GET", "/v1/reports/table?state=open", nil, &table)
+		return len(table.Reports) == 2, err
+	}))
+	for _, row := range table.Reports {
+		for _, step := range []string{"taken", "done", "reopened"} {
+			must(t, p.alice.API.Do(ctx, "POST", "/v1/reports/"+row.ID+"/steps", wire.NewReportStep{Step: step}, new(any)))
+			want := strings.ToUpper(step) + ": " + row.Form + " from bob"
+			must(t, scenario.Poll(ctx, want, func() (bool, error) {
+				all, err := p.bob.API.Inbox(ctx)
+				return slices.ContainsFunc(all, func(m wire.Message) bool {
+					return m.From.Name == "alice" && strings.HasPrefix(m.Words(), want) && (m.Precedence == "flash") == (step == "reopened")
+				}), err
+			}))
+		}
+	}
+	must(t, scenario.Poll(ctx, "the acknowledgement that release 4 waits for", func() (bool, error) {
+		m, err := p.bob.API.Message(ctx, report.ID)
+		return len(m.Acks) == 1 && !m.Acks[0].Time.IsZero(), err
+	}))
+
+	t.Log("it reads an SOS of this release")
+	must(t, p.alice.API.Do(ctx, "PUT", "/v1/objects/help", wire.Object{Kind: "emergency", Points: [][]float64{{48, 11}}}, new(any)))
+	must(t, scenario.Poll(ctx, "both emergencies", func() (bool, error) {
+		var list wire.Objects
+		err := p.bob.API.Do(ctx, "GET", "/v1/objects?kind=emergency", nil, &list)
+		return len(list.Objects) == 2, err
+	}))
+}

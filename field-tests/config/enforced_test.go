@@ -72,6 +72,7 @@ var proofs = map[string]struct {
 	"preview-types": {list: []proof{{"own", "page", onPage}, {"own", "chat", users + "TestM17FileOutsideTheListIsOnlyDownloaded"}}, oneEnd: shownOnly},
 	"links":         {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
 	"form":          {list: []proof{{"own", "page command api", "field-tests/browser/reports TestReports"}}, oneEnd: "a report carries its labels, so its readers need no form"},
+	"must-act":      {list: both("command link", "field-tests/config TestAReportAsksOnlyThoseWhoMustAct")},
 	"link-previews": {list: []proof{{"own", "page command api", onPage}}, oneEnd: "it rules what the writer's node fetches"},
 	"quick-answer":  {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
 

@@ -298,6 +298,7 @@ func messageView(m chat.Message) wire.Message {
 	if m.Type == chat.TypeText && m.State != chat.StateRecalled {
 		v.Text = &m.Text
 		v.Report = fieldreport.Of(m)
+		v.Step = fieldreport.StepTextOf(m)
 	}
 	if f := m.File; f != nil {
 		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete, Changes: f.Changes}

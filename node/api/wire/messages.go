@@ -44,6 +44,7 @@ type Message struct {
 	Location     *Location  `json:"location,omitempty"`
 	Call         *CallLog   `json:"call,omitempty"`
 	Report       *Report    `json:"report,omitempty"`
+	Step         *StepText  `json:"step,omitempty"`
 	Precedence   string     `json:"precedence"`
 	Sent         Time       `json:"sent"`
 	Received     Time       `json:"received,omitzero"`

@@ -5,15 +5,18 @@ type Obligations struct {
 	Obligations []Obligation `json:"obligations"`
 	More        int          `json:"more,omitempty"`    // how many were left out
 	Ended       []Obligation `json:"ended"`             // emergencies that other users have ended recently
+	Expired     []Obligation `json:"expired,omitempty"` // each SOS and MEDEVAC that has recently expired unanswered
 	Partial     bool         `json:"partial,omitempty"` // older messages are still being indexed
 }
 
 // An Obligation is something that stays in the user's sight until it is settled.
 type Obligation struct {
 	ID   string `json:"id"`
-	Kind string `json:"kind"` // emergency, order or unconfirmed; in Obligations.Ended, ended
+	Kind string `json:"kind"` // emergency, report, order or unconfirmed; in the other lists, ended or expired
 	From Person `json:"from"`
 	Time Time   `json:"time"` // of its last change
+
+	Report *ReportRow `json:"report,omitempty"` // if it is about a report or an SOS
 
 	Emergency *Object           `json:"emergency,omitempty"`
 	Answers   []EmergencyAnswer `json:"answers,omitempty"` // all for an own emergency, otherwise the user's own

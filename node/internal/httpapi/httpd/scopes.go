@@ -17,7 +17,7 @@ var UserScopes = Scopes{
 		"GET /v1/events", "GET /v1/events/messages", "GET /v1/conversations", "GET /v1/conversations/{id}/messages",
 		"GET /v1/messages/{id}", "GET /v1/messages/{id}/why", "POST /v1/messages/{id}/read", "POST /v1/read", "POST /v1/fetched",
 		"GET /v1/failures", "GET /v1/alerts", "GET /v1/obligations", "GET /v1/search", "GET /v1/files", "GET /v1/files/{id}",
-		"GET /v1/drawer", "GET /v1/drawer/search", "GET /v1/drawer/files/{id}", "GET /v1/reports", "GET /v1/reports/forms",
+		"GET /v1/drawer", "GET /v1/drawer/search", "GET /v1/drawer/files/{id}", "GET /v1/reports", "GET /v1/reports/forms", "GET /v1/reports/table",
 		"GET /v1/users", "GET /v1/roster", "GET /v1/rooms", "GET /v1/rooms/{in}", "GET /v1/policy", "GET /v1/status",
 	},
 	"send": {
@@ -27,7 +27,7 @@ var UserScopes = Scopes{
 	// These return the message that they act on, which is why send does not have them.
 	"edit": {
 		"POST /v1/messages/{id}/edit", "POST /v1/messages/{id}/react", "POST /v1/messages/{id}/acknowledge",
-		"POST /v1/messages/{id}/recall", "POST /v1/messages/{id}/retry", "DELETE /v1/messages/{id}",
+		"POST /v1/messages/{id}/recall", "POST /v1/messages/{id}/retry", "DELETE /v1/messages/{id}", "POST /v1/reports/{id}/steps",
 	},
 	"rooms": {
 		"POST /v1/rooms", "POST /v1/rooms/join", "POST /v1/rooms/{in}/add", "POST /v1/rooms/{in}/remove",

@@ -7,6 +7,7 @@ package emergency
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"slices"
 	"strings"
@@ -30,6 +31,12 @@ const (
 	jumpMetres            = 500
 	restEvery             = 5 * time.Minute
 )
+
+// ID returns the id by which the API names an emergency. Two users can choose the same key.
+func ID(i chat.Item) string {
+	sum := sha256.Sum256(append(i.Author.ID[:], i.Key...))
+	return chat.MessageID(sum[:16]).String()
+}
 
 // unplaced reports whether an emergency is at 0, 0, where CoT puts what has no position.
 func unplaced(o object.Object) bool { return len(o.Points) == 1 && o.Points[0] == [2]float64{} }

@@ -1,6 +1,6 @@
 // Package fieldreport implements reports: MEDEVAC, SALUTE, SITREP and the forms that a policy adds.
 //
-// A report is an ordinary text message that asks for acknowledgement:
+// A report is an ordinary text message:
 //
 //	SALUTE REPORT
 //	1. Size: 6
@@ -10,6 +10,7 @@
 // Delivery, recall, search, the archive and earlier releases therefore need no code for it. The
 // text carries its labels, so a reader needs no template. Each node derives the card ([Of]) and
 // the marker for TAK clients ([Event]) from the text. [PutObject] does the reverse for a CASEVAC marker.
+// A [Step], such as taking a report, is a text too.
 //
 // The labels and options of the built-in forms are a wire format: add to them, but never rename them.
 package fieldreport
@@ -121,6 +122,9 @@ func available(rules policy.Switches) []form {
 			f.Fields = append(f.Fields, coded(i+1, x.Label, kind, "", x.Choices...))
 		}
 		all = append(all, withCommonFields(f))
+	}
+	for i := range all {
+		all[i].MustAct = rules.Actors(all[i].Name)
 	}
 	return all
 }

@@ -79,7 +79,11 @@ func placeOf(r *wire.Report) (at position.Place, note string, ok bool) {
 // Of returns the report in a message, or nil if it has none.
 func Of(m chat.Message) *wire.Report {
 	r := parse(m.Text)
-	if r != nil && r.Marker == "" && m.BurnAfter == 0 && !m.Again && !m.Unmapped {
+	if r == nil {
+		return nil
+	}
+	r.Summary = summaryOf(r)
+	if r.Marker == "" && m.BurnAfter == 0 && !m.Again && !m.Unmapped {
 		r.Symbol = symbolOf(r, m)
 	}
 	return r

@@ -35,9 +35,9 @@ func Routes(rules func(identity.UserID) policy.Switches, here func() (chat.Locat
 	})
 	t.Handle("POST /v1/reports", httpd.Active, s.send, httpd.PerItem("location"), httpd.PerItem("guests"), httpd.PerItem("other-networks"), httpd.PerItem("max-lifetime")).Describe(httpd.Doc{
 		Summary: "Send a report", Request: wire.NewReport{}, Response: wire.Message{}, Status: 201, Idempotent: true,
-		Text: "Sends the `form` as a text that asks for acknowledgement. `to` or `in` names the recipients as for a text, and `in` may be " +
+		Text: "Sends the `form` as a text. `to` or `in` names the recipients as for a text, and `in` may be " +
 			"`everybody`. `precedence` defaults to the form's. `fields` has the answers by label, in any case, each of at most 300 characters. " +
-			"A brevity code can replace an option's name.\n\n" +
+			"A brevity code can replace an option's name. `ask` names the recipients who must act, in place of those of the policy.\n\n" +
 			"`Time` and `Callsign` are filled in if they are missing. So is `Location`, if the node's receiver has a fix and the user is a " +
 			"member who may share positions.",
 	})
@@ -111,13 +111,18 @@ func (s service) send(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
+	named, err := mustActLine(r, to, in.Ask)
+	if err != nil {
+		return err
+	}
 	once, err := r.IdempotencyKey()
 	if err != nil {
 		return err
 	}
 	m, err := r.Session.Send(r.Context(), chat.Draft{
-		To: to, Text: format(f, a), Precedence: precedence, TTL: ttl, Ask: true, Once: once, Request: fmt.Sprintf("%s %q", f.Name, in.Fields),
-		Relayed: true, // a grid that the node has filled in must not cross a room's unencrypted bridge
+		To: to, Text: format(f, a) + named, Precedence: precedence, TTL: ttl, Once: once, Request: fmt.Sprintf("%s %q", f.Name, in.Fields) + named,
+		Ask:     IsUrgent(f.Name, precedence) || named != "" || f.MustAct != "", // earlier releases can only acknowledge
+		Relayed: true,                                                           // a grid that the node has filled in must not cross a room's unencrypted bridge
 	})
 	return httpd.Created(w, r, m, err)
 }

@@ -1,7 +1,6 @@
 package obligations
 
 import (
-	"crypto/sha256"
 	"slices"
 	"strconv"
 	"time"
@@ -17,12 +16,6 @@ import (
 // endedFor is how long the end of an emergency is listed after it arrived.
 const endedFor = 10 * time.Minute
 
-// EmergencyID returns the id of an emergency's obligation. Two users can choose the same key.
-func EmergencyID(i chat.Item) string {
-	sum := sha256.Sum256(append(i.Author.ID[:], i.Key...))
-	return chat.MessageID(sum[:16]).String()
-}
-
 // active returns the emergencies among personal items, the newest first. One that was sent to
 // several conversations counts once.
 func active(items []chat.Item) (out []chat.Item) {
@@ -31,11 +24,11 @@ func active(items []chat.Item) (out []chat.Item) {
 		if mapView(i).Kind != string(object.Emergency) {
 			continue
 		}
-		if n, listed := at[EmergencyID(i)]; listed {
+		if n, listed := at[emergency.ID(i)]; listed {
 			out[n].Since = min(out[n].Since, i.Since)
 			continue
 		}
-		at[EmergencyID(i)] = len(out)
+		at[emergency.ID(i)] = len(out)
 		out = append(out, i)
 	}
 	return out
@@ -53,7 +46,7 @@ func listEmergencies(items []chat.Item, now time.Time) wire.Obligations {
 	listed := map[identity.UserID]bool{}
 	for _, i := range active(items) {
 		listed[i.Author.ID] = true // an SOS that a newer one replaces has not ended
-		o := wire.Obligation{ID: EmergencyID(i), Kind: Emergency, From: person(i.Author), Time: wire.At(i.Changed), Emergency: new(mapView(i))}
+		o := wire.Obligation{ID: emergency.ID(i), Kind: Emergency, From: person(i.Author), Time: wire.At(i.Changed), Emergency: new(mapView(i))}
 		for _, a := range emergency.Answers(i, items) {
 			o.Answers = append(o.Answers, wire.EmergencyAnswer{
 				Person: person(a.Author), Answer: emergency.AnswerKind(a), Time: wire.At(a.Came), Pending: len(a.Reached) < a.Readers,
@@ -66,7 +59,7 @@ func listEmergencies(items []chat.Item, now time.Time) wire.Obligations {
 			continue
 		}
 		listed[i.Author.ID] = true
-		id := EmergencyID(i) + strconv.FormatUint(i.Version, 36)
+		id := emergency.ID(i) + strconv.FormatUint(i.Version, 36)
 		out.Ended = append(out.Ended, wire.Obligation{ID: id, Kind: ended, From: person(i.Author), Time: wire.At(i.Changed)})
 	}
 	return out

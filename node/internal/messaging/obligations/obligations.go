@@ -1,6 +1,6 @@
 // Package obligations lists what a user has to keep in sight until it is settled: emergencies,
-// orders that wait for the user's acknowledgement, and own urgent messages that a recipient has
-// not confirmed. Start with [Service].
+// reports that ask the user to act, orders that wait for the user's acknowledgement, and own urgent
+// messages that a recipient has not confirmed. Start with [Service].
 //
 // The list is derived from stored messages and items, so it survives a restart and is the same
 // on each of the user's clients.
@@ -17,14 +17,17 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/reportstate"
 )
 
 // The values of wire.Obligation.Kind.
 const (
 	Emergency   = "emergency"
+	Report      = "report"
 	Order       = "order"
 	Unconfirmed = "unconfirmed"
 	ended       = "ended"
+	expired     = "expired"
 )
 
 // defaultConfirmWithin leaves time for the receipts of a squad on a slow radio.
@@ -36,40 +39,56 @@ type Service struct {
 	Session func(identity.UserID) (*users.Session, bool)
 	// ConfirmWithin returns the user's policy option confirm-within, or 0 if none is set.
 	ConfirmWithin func(identity.UserID) time.Duration
+	Reports       reportstate.Service
 }
 
 // List returns all obligations of a user, the most pressing first.
-func (s Service) List(ctx context.Context, c httpd.Caller) (out wire.Obligations, err error) {
+func (s Service) List(ctx context.Context, c httpd.Caller) (wire.Obligations, error) {
+	out, _, err := s.ListWithReports(ctx, c)
+	return out, err
+}
+
+// ListWithReports is List for a caller that also needs the state of the recent reports.
+func (s Service) ListWithReports(ctx context.Context, c httpd.Caller) (out wire.Obligations, reports reportstate.Table, err error) {
 	session, ok := s.Session(c.User)
 	if !ok {
-		return out, chat.ErrLocked
+		return out, reports, chat.ErrLocked
 	}
 	ctx, partial := users.AllowPartial(ctx, session)
 	items, err := session.PersonalItems(ctx)
 	if err != nil {
-		return out, err
+		return out, reports, err
 	}
 	messages, err := session.OpenMessages(ctx)
 	if err != nil {
-		return out, err
+		return out, reports, err
+	}
+	reports, err = s.Reports.Table(ctx, c, reportstate.OpenFor+expiredFor)
+	if err != nil {
+		return out, reports, err
 	}
 	now, within := s.Now(), cmp.Or(s.ConfirmWithin(c.User), defaultConfirmWithin)
 	out = listEmergencies(items, now)
 	out.Partial = partial
+	out.Obligations = withStates(out.Obligations, reports)
+	out.Obligations = append(out.Obligations, askingReports(c, reports)...)
+	out.Expired = expiredUnanswered(reports, now)
 	slices.SortFunc(messages, func(a, b users.OpenMessage) int {
 		return cmp.Or(cmp.Compare(b.Precedence, a.Precedence), b.Sent.Compare(a.Sent))
 	})
 	for _, m := range messages {
 		o := ofMessage(m, now, within)
 		o.Message = new(c.Session.MessageView(m.Message))
-		out.Obligations = append(out.Obligations, o)
+		if o, stands := narrowed(o, c.User.String(), reports); stands {
+			out.Obligations = append(out.Obligations, o)
+		}
 	}
 	slices.SortStableFunc(out.Obligations, func(a, b wire.Obligation) int { return rank(a) - rank(b) })
-	return out, nil
+	return out, reports, nil
 }
 
 func rank(o wire.Obligation) int {
-	return slices.Index([]bool{o.Kind == Emergency, o.Kind == Order, o.Overdue, o.Kind == Unconfirmed}, true)
+	return slices.Index([]bool{o.Kind == Emergency, o.Kind == Report, o.Kind == Order, o.Overdue, o.Kind == Unconfirmed}, true)
 }
 
 func ofMessage(m users.OpenMessage, now time.Time, within time.Duration) wire.Obligation {

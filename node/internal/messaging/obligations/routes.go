@@ -19,10 +19,12 @@ func (s Service) Routes() (t httpd.Table) {
 	t.Handle("GET /v1/obligations", httpd.Users, httpd.JSON(s.list)).Describe(httpd.Doc{
 		Summary: "List emergencies, open orders and unconfirmed urgent messages", Response: wire.Obligations{},
 		Text: "Returns up to 200 `obligations`, the most pressing first; `more` counts the rest. The `kind` `emergency` has the " +
-			"map object in `emergency`, and `answers`. An `order` has a `message` that the user has not acknowledged. " +
+			"map object in `emergency`, and `answers`. A `report` is open and asks the user to take it. An `order` has a `message` " +
+			"that the user has not acknowledged. An obligation about a report or an emergency has its state in `report`. " +
 			"`unconfirmed` has an own FLASH or IMMEDIATE `message`, and is `overdue` from `due` on. Its `missing` lists " +
 			"recipients with a `reason`: `no_keys`, `no_contact`, `underway`, `at_node`, `unread`, `unacknowledged`, " +
-			"`outdated`, `expired` or `failed`. `ended` lists the emergencies whose end arrived in the last 10 minutes. " +
+			"`outdated`, `expired` or `failed`. `ended` lists the emergencies whose end arrived in the last 10 minutes, and " +
+			"`expired` each SOS and MEDEVAC that expired unanswered in the last hour. " +
 			"Just after a login, `partial` means that older entries may be missing: ask again.",
 	})
 	t.Handle("POST /v1/obligations/{id}/answer", httpd.Active, httpd.JSON(s.answer), httpd.Objects).Describe(httpd.Doc{
@@ -105,7 +107,7 @@ func (s Service) othersEmergency(ctx context.Context, user identity.UserID, id s
 		return chat.Item{}, err
 	}
 	for _, i := range active(items) {
-		if EmergencyID(i) == id && !i.Author.Self {
+		if emergency.ID(i) == id && !i.Author.Self {
 			return i, nil
 		}
 	}

@@ -17,6 +17,8 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/emergency"
+	"outrider/node/internal/messaging/fieldreport"
 	"outrider/node/internal/messaging/obligations"
 )
 
@@ -103,10 +105,10 @@ func (a *alerts) update(user identity.UserID, u chat.Update) {
 	case in == nil, u.Kind == chat.UpdateBanner, u.Kind == chat.UpdateFile, u.Item != nil && !u.Item.Personal:
 		return
 	case u.Item != nil && u.Item.Deleted:
-		delete(in.standing, obligations.EmergencyID(u.Item.Item)) // raised again, it is a new alert
+		delete(in.standing, emergency.ID(u.Item.Item)) // raised again, it is a new alert
 	case m != nil && m.Precedence < bundle.Immediate:
-		if m.Ask {
-			in.read = time.Time{} // an order counts even in a muted chat
+		if m.Ask || fieldreport.StepTextOf(*m) != nil {
+			in.read = time.Time{} // an order or a step counts even in a muted chat
 			a.announce()
 		}
 		if m.Out || m.Muted || m.Location != nil && m.Location.Live {
@@ -199,13 +201,15 @@ func (a *alerts) summarise(ctx context.Context, c httpd.Caller, newest chat.Mess
 	if err != nil {
 		return summary{}, err
 	}
-	open, err := a.obligations.List(ctx, c)
+	open, reports, err := a.obligations.ListWithReports(ctx, c)
 	if err != nil {
 		return summary{}, err
 	}
 	causes := map[string]string{}
 	for _, m := range urgent {
-		causes[m.ID.String()+m.Revision] = strings.ToUpper(m.Precedence.String())
+		if report := reports.Find(m.ID.String()); report == nil || !report.Quiet {
+			causes[m.ID.String()+m.Revision] = strings.ToUpper(m.Precedence.String())
+		}
 	}
 	if m, err := c.Session.Message(ctx, newest); err == nil && m.Unread {
 		causes[m.ID.String()] = "MESSAGE"
@@ -220,9 +224,12 @@ func (s *summary) addObligations(open wire.Obligations, started time.Time) {
 	for _, o := range open.Ended {
 		s.causes[o.ID] = "ALL_CLEAR"
 	}
+	for _, o := range open.Expired {
+		s.causes[o.ID] = "UNCONFIRMED"
+	}
 	for _, o := range open.Obligations {
 		switch {
-		case o.Kind == obligations.Order:
+		case o.Kind == obligations.Order, o.Kind == obligations.Report:
 			s.counts.Orders++
 		case o.Kind == obligations.Unconfirmed:
 			s.counts.Unconfirmed++
@@ -232,6 +239,8 @@ func (s *summary) addObligations(open wire.Obligations, started time.Time) {
 		case o.Emergency.Mine:
 			s.counts.Own++
 			s.counts.Answers += len(o.Answers)
+		case o.Report != nil && o.Report.Quiet:
+			s.counts.Emergencies++
 		default:
 			s.counts.Emergencies++
 			s.causes[o.ID] = "EMERGENCY"

@@ -86,11 +86,11 @@ func (s *Service) Routes() (t httpd.Table) {
 	t.Handle("DELETE /v1/watch", httpd.Users, httpd.JSON(endWatch)).Describe(httpd.Doc{
 		Summary: "End the watch",
 	})
-	t.Handle("PUT /v1/watch/emergency/{id}", httpd.Active, httpd.JSON(raise), httpd.Objects, httpd.PerItem("map")).Describe(httpd.Doc{
+	t.Handle("PUT /v1/watch/emergency/{id}", httpd.Active, httpd.JSON(s.raise), httpd.Objects, httpd.PerItem("map")).Describe(httpd.Doc{
 		Summary: "Raise an emergency, also from a locked page on watch", Request: wire.NewEmergency{},
 		Text: "Takes `lat`, `lon` and `fix_time`, or `{}` if the position is unknown. The emergency goes to everybody, labelled " +
 			"with SOS and the user's name. The id is 32 random hexadecimal digits. If it is already in use, the request " +
-			"succeeds and changes nothing.",
+			"succeeds and changes nothing, except that it reopens an emergency that is done.",
 	})
 	t.Handle("POST /v1/apps", httpd.Member, s.connect, apps, location).Describe(httpd.Doc{
 		Summary: "Create the token of a phone app", Request: wire.NewApp{}, Response: wire.APIToken{}, Status: 201,
@@ -146,7 +146,7 @@ func endWatch(r *httpd.Request) (any, error) {
 }
 
 // raise is open to a locked page, so it takes no text, changes no object and returns nothing.
-func raise(r *httpd.Request) (any, error) {
+func (s *Service) raise(r *httpd.Request) (any, error) {
 	var in wire.NewEmergency
 	if err := r.Decode(&in); err != nil {
 		return nil, err
@@ -158,7 +158,10 @@ func raise(r *httpd.Request) (any, error) {
 	if in.FixTime.After(r.Date()) {
 		in.FixTime.Time = r.Date()
 	}
-	return nil, emergency.Raise(r.Context(), r.Session.Talk().Items(), id, r.Session.Self().Name, [2]float64{in.Lat, in.Lon}, in.FixTime.Time, r.Date())
+	if err := emergency.Raise(r.Context(), r.Session.Talk().Items(), id, r.Session.Self().Name, [2]float64{in.Lat, in.Lon}, in.FixTime.Time, r.Date()); err != nil {
+		return nil, err
+	}
+	return nil, s.alerts.obligations.Reports.ReopenOwn(r.Context(), r.Caller, id)
 }
 
 // connect issues a token. Its scope is the app and one argument: a language or a conversation.

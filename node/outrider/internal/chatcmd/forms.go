@@ -15,13 +15,14 @@ const medevacExample = `  outrider form send medevac location=48.137,11.575 "pat
 // FormCmd returns "outrider form", which sends and lists reports.
 func FormCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "form", Short: "Send and list reports: MEDEVAC, SALUTE, SITREP",
-		Long: `A report is a filled-in form. It is a text message that asks for
-acknowledgement, and has a symbol on the map. "outrider message" shows,
-acknowledges and recalls it.`,
+		Use: "form", Short: "Send, list and take reports: MEDEVAC, SALUTE, SITREP",
+		Long: `A report is a filled-in form. It is a text message with a symbol on the map.
+One that is urgent, or names who must act, is open until somebody takes it or
+marks it as done. So is an SOS. "outrider message" shows and recalls a report.`,
 		Example: "  outrider form fields\n" + medevacExample,
 	}
-	c.AddCommand(formFieldsCmd(a), formSendCmd(a), formListCmd(a))
+	c.AddCommand(formFieldsCmd(a), formSendCmd(a), formListCmd(a), formTableCmd(a), formExportCmd(a))
+	c.AddCommand(formStepCmds(a)...)
 	return c
 }
 
@@ -63,6 +64,7 @@ func possibleAnswers(field wire.ReportField) string {
 func formSendCmd(a *cli.App) *cobra.Command {
 	var flags sendFlags
 	var to string
+	var ask []string
 	c := &cobra.Command{
 		Use: "send FORM [FIELD=ANSWER]...", Short: "Send a report",
 		Long: `Send fills in a form and sends it to everyone, unless --to names recipients.
@@ -75,7 +77,7 @@ receiver has a fix. "outrider form fields" lists the fields.`,
 			if err != nil {
 				return err
 			}
-			in := wire.NewReport{Draft: draftTo(to, precedence, ttl), Form: args[0], Fields: map[string]string{}}
+			in := wire.NewReport{Draft: draftTo(to, precedence, ttl), Form: args[0], Fields: map[string]string{}, Ask: ask}
 			if !cmd.Flags().Changed("to") {
 				in.In = wire.Everybody
 			}
@@ -92,6 +94,7 @@ receiver has a fix. "outrider form fields" lists the fields.`,
 	flags.add(c)
 	c.Flags().Lookup("precedence").Usage = "routine, priority, immediate or flash (default: the form's)"
 	c.Flags().StringVar(&to, "to", "", "who gets it: a person, group:TITLE or room:TITLE")
+	c.Flags().StringArrayVar(&ask, "ask", nil, "a recipient who must act; repeatable (default: those of the policy)")
 	return c
 }
 

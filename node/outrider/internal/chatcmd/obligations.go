@@ -18,9 +18,10 @@ import (
 func ObligationCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "obligation", Short: "List and settle emergencies, orders and urgent messages",
-		Long: `An obligation is an active emergency, an order that you have not acknowledged,
-or your own FLASH or IMMEDIATE message that a recipient has not confirmed.
-Settle an order with "outrider message acknowledge".`,
+		Long: `An obligation is an active emergency, an open report that asks you, an order
+that you have not acknowledged, or your own FLASH or IMMEDIATE message that a
+recipient has not confirmed. Settle a report with "outrider form take", and an
+order with "outrider message acknowledge".`,
 		Example: "  outrider obligation list",
 	}
 	c.AddCommand(obligationListCmd(a), obligationAnswerCmd(a), obligationDismissCmd(a))
@@ -79,7 +80,7 @@ func printObligations(ctx context.Context, a *cli.App) error {
 	var out wire.Obligations
 	return a.Do(ctx, http.MethodGet, "/v1/obligations", nil, &out, func() {
 		var rows [][]string
-		for _, o := range slices.Concat(out.Obligations, out.Ended) {
+		for _, o := range slices.Concat(out.Obligations, out.Expired, out.Ended) {
 			rows = append(rows, []string{o.ID, o.Kind, o.From.Label(), obligationSubject(o), obligationState(o)})
 		}
 		a.TableOr("no open obligations", []string{"ID", "KIND", "FROM", "WHAT", "STATE"}, rows)
@@ -93,6 +94,8 @@ func obligationSubject(o wire.Obligation) string {
 	switch {
 	case o.Emergency != nil:
 		return o.Emergency.Label
+	case o.Report != nil:
+		return cli.Shorten(strings.TrimSuffix(o.Report.Form+", "+o.Report.Summary, ", "))
 	case o.Message == nil:
 		return "emergency"
 	case o.Message.BurnS > 0:
@@ -105,6 +108,9 @@ func obligationState(o wire.Obligation) string {
 	var parts []string
 	if o.Overdue {
 		parts = append(parts, "OVERDUE")
+	}
+	if o.Report != nil {
+		parts = append(parts, reportState(*o.Report))
 	}
 	for _, m := range o.Missing {
 		parts = append(parts, fmt.Sprintf("%s: %s", m.Label(), strings.ReplaceAll(m.Reason, "_", " ")))

@@ -1,0 +1,59 @@
+package fieldreport
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+
+	"outrider/node/chat"
+)
+
+// The text of a step is a wire format.
+var stepTexts = map[string]Step{
+	"DONE: MEDEVAC from Blue-7, 041530Z\nStep k3f7 after a2xq b7mm":  {Kind: Done, Form: "MEDEVAC", From: "Blue-7", ID: "k3f7", After: []string{"a2xq", "b7mm"}},
+	"TAKEN: SOS from Ann from HQ, 041530Z\nStep a2xq of mfrggzdf.10": {Kind: Taken, Form: "SOS", From: "Ann from HQ", ID: "a2xq", Emergency: "mfrggzdf", Version: 36},
+}
+
+func TestStepTexts(t *testing.T) {
+	for text, step := range stepTexts {
+		if got := step.Text(sent); got != text {
+			t.Errorf("text = %q, want %q", got, text)
+		}
+		if got, _ := ParseStep(text); fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", step) {
+			t.Errorf("%q reads as %+v, want %+v", text, got, step)
+		}
+	}
+}
+
+func FuzzStep(f *testing.F) {
+	for text := range stepTexts {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		step, ok := ParseStep(text)
+		if !ok {
+			return
+		}
+		again, _ := ParseStep(step.Text(sent))
+		again.Form, again.From = step.Form, step.From // only people read them
+		if !reflect.DeepEqual(again, step) {
+			t.Errorf("written again, %q reads as %+v, want %+v", text, again, step)
+		}
+	})
+}
+
+func TestNamedMatchesWholeNames(t *testing.T) {
+	people := []chat.Person{{Name: "Blue-1"}, {Name: "Blue-10"}, {Name: "Haas, Anna"}, {Name: "Medic"}, {}}
+	for list, want := range map[string][]string{
+		"blue-10,MEDIC": {"Blue-10", "Medic"}, "Medic , Haas, Anna": {"Haas, Anna", "Medic"}, "Blue": nil, "the Medic": nil, "": nil, ",": nil,
+	} {
+		var got []string
+		for _, p := range Named(list, people) {
+			got = append(got, p.Name)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%q names %q, want %q", list, got, want)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package obligations
+
+import (
+	"slices"
+	"time"
+
+	"outrider/node/api/wire"
+	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/reportstate"
+)
+
+// expiredFor is how long an emergency that expired unanswered is listed.
+const expiredFor = time.Hour
+
+// withStates gives emergencies their state, and leaves out those of others that are done.
+func withStates(emergencies []wire.Obligation, reports reportstate.Table) []wire.Obligation {
+	for i, o := range emergencies {
+		if e := reports.Find(o.ID); e != nil {
+			emergencies[i].Report = &e.ReportRow
+		}
+	}
+	return slices.DeleteFunc(emergencies, func(o wire.Obligation) bool {
+		return o.Report != nil && o.Report.State == reportstate.Done && !o.Report.Mine
+	})
+}
+
+// askingReports returns the reports that ask the user.
+func askingReports(c httpd.Caller, reports reportstate.Table) (out []wire.Obligation) {
+	for _, e := range reports.Entries {
+		onMap := e.Report == nil && e.Object != "" // such an SOS is listed as an emergency
+		if !e.AsksYou || onMap {
+			continue
+		}
+		o := wire.Obligation{ID: e.ID, Kind: Report, From: e.From, Time: e.Sent, Report: &e.ReportRow}
+		if e.Report != nil {
+			o.Message = new(c.Session.MessageView(e.Message))
+		}
+		out = append(out, o)
+	}
+	return out
+}
+
+func expiredUnanswered(reports reportstate.Table, now time.Time) (out []wire.Obligation) {
+	for _, e := range reports.Entries {
+		if e.State == reportstate.Expired && e.IsEmergency() && now.Sub(e.Ends) < expiredFor {
+			out = append(out, wire.Obligation{ID: e.ID + expired, Kind: expired, From: e.From, Time: wire.At(e.Ends), Report: &e.ReportRow})
+		}
+	}
+	return out
+}
+
+// narrowed adapts the obligation of a message that is a report or a step, and reports whether it
+// still stands. Taking a report replaces its acknowledgement, so its sender waits only while it is
+// open, and only for those who must act.
+func narrowed(o wire.Obligation, user string, reports reportstate.Table) (_ wire.Obligation, stands bool) {
+	e := reports.Find(o.ID)
+	if e == nil {
+		tooOld := o.Message.Report != nil && o.Message.BurnS == 0
+		return o, !tooOld
+	}
+	o.Report = &e.ReportRow
+	if e.State != reportstate.Open {
+		return o, false
+	}
+	if o.Kind == Order {
+		return o, e.ReadOnly && e.Asks(user) // the user can only acknowledge
+	}
+	o.Missing = slices.DeleteFunc(o.Missing, func(u wire.Unconfirmed) bool { return !e.Asks(u.ID) })
+	return o, len(o.Missing) > 0
+}
