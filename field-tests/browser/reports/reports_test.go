@@ -23,7 +23,7 @@ func TestReports(t *testing.T) {
 	q := squad{alice, bob, alice.Phone(), bob.Phone()}
 	q.sender.Must(q.sender.SetPosition(&[3]float64{48.137, 11.575, 5}))
 	q.medevacFromAnyScreen()
-	q.readAndAcknowledge()
+	q.readAndTake()
 	q.saluteFromTheChat()
 	q.addedForm()
 	q.casevacMarker()
@@ -42,10 +42,10 @@ func judge(s rig.Screen, name string) {
 	for _, theme := range []string{"day", "red", "night"} {
 		s.Must(s.SetTheme(theme))
 		s.Fits("report-" + name + "-" + theme)
+		s.Must(s.Resize(1280, 800, false))
+		s.Judge("report-" + name + "-desk-" + theme)
+		s.Must(s.Resize(360, 740, true))
 	}
-	s.Must(s.Resize(1280, 800, false))
-	s.Fits("report-" + name + "-desk")
-	s.Must(s.Resize(360, 740, true))
 }
 
 const mapTab = `.nav-item[href="#/map"]`
@@ -77,13 +77,14 @@ func (q squad) medevacFromAnyScreen() {
 		"--json", "--rooms", "form", "list")
 }
 
-func (q squad) readAndAcknowledge() {
+func (q squad) readAndTake() {
 	s := q.reader
 	s.Tap("#alert-open", "")
 	s.Shows(".report", "1 urgent")
 	judge(s, "card")
-	s.Tap(`.bubble [data-focus="ack"]`, "")
-	q.sender.Shows(".acks.done", "")
+	s.Tap(`.bubble [data-focus="taken"]`, "")
+	q.sender.Shows(".report-status", "Taken by bob")
+	q.sender.Shows(".report-said", "Taken: MEDEVAC from alice")
 	s.Tap(`.report [data-focus="aloud"]`, "")
 	s.Shows(".report-say", "ONE ALFA")
 	judge(s, "aloud")

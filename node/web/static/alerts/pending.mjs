@@ -6,6 +6,7 @@ import { until } from '../lib/i18n.mjs';
 import { listen, on, state } from '../model.mjs';
 import { answered, changed, happen } from '../model/state.mjs';
 import { liveKey } from '../model/threads.mjs';
+import { followReports, isQuiet } from '../report/list.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 /**
@@ -46,7 +47,7 @@ export const complete = () => loadedKinds.has('message') && loadedKinds.has('thi
 
 /** Returns the unopened alerts, most urgent first and then newest first. */
 export const pending = () => [...alerts.values()]
-  .filter((a) => !opened.has(a.key) && !(until(a.thing?.stale) <= 0))
+  .filter((a) => !opened.has(a.key) && !(until(a.thing?.stale) <= 0) && !isQuiet(a))
   .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level) || Date.parse(b.time) - Date.parse(a.time));
 
 /** @param {{key: string}} alert */
@@ -116,7 +117,7 @@ export function follow() {
   const messages = startLoader('message', async () => (await call('GET', '/alerts')).messages, applyMessage);
   const emergencies = startLoader('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, applyMapObject);
   const reloadAll = () => { messages.soon(); emergencies.soon(); };
-  const stops = [messages.stop, emergencies.stop,
+  const stops = [messages.stop, emergencies.stop, followReports(), on('reports', () => changed('alerts')),
     // While the page polls, it receives no events, so reload whenever the conversations change.
     on('conversations', () => { if (state.connection === 'polling') reloadAll(); }),
     listen((type, data) => {

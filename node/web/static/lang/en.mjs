@@ -18,6 +18,7 @@ export default {
   'nav.people': 'People',
   'nav.map': 'Map',
   'nav.files': 'Files',
+  'nav.reports': 'Reports',
   'nav.node': 'This node',
   'nav.more': 'More',
   'nav.devices': 'Devices',

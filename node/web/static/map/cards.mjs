@@ -83,7 +83,7 @@ function objectLines(thing, selected, actions) {
     h('p', { class: 'quiet' }, joinWithDots(t('map.by', { name: o.mine ? t('map.me') : nameText({ name: o.author_name, id: o.author }) }),
       o.everybody ? t('map.everybody') : chat && h('bdi', nameText(chat.with)), o.mine && o.readers > 0 && deliveryText(o))),
     !isEmergency ? h('div', { class: 'place-keys' }, actionButton('edit', t('map.edit')), actionButton('move', t('map.move')), actionButton('remove', t('map.delete'))) : null,
-    isEmergency ? answerPanel(o) : null,
+    isEmergency ? answerPanel(o) : reportLink(o),
     isEmergency && o.mine ? h('div', { class: 'place-keys' }, actionButton('move', t('map.move')), actionButton('remove', t('map.end_alarm'))) : null,
   ];
 }

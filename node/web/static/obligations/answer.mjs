@@ -4,6 +4,8 @@ import { newKey } from '../lib/api.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { forbidden, on, state } from '../model.mjs';
+import { addStep, rowOfObject } from '../report/list.mjs';
+import { statePanel } from '../report/state.mjs';
 import { button, callModules, dialog, errorText, nameText } from '../ui/parts.mjs';
 import { answerLines } from './describe.mjs';
 import { ofEmergency, post } from './list.mjs';
@@ -43,13 +45,19 @@ export function attempt(error, action) {
 /** Returns an element that keeps itself current. @param {any} object the emergency on the map */
 export function answerPanel(object) {
   const lines = h('div', { class: 'sos-answered', role: 'status' });
-  const el = h('div', { class: 'sos-answers' }, lines);
+  const row = () => rowOfObject(object) ?? ofEmergency(object)?.report;
+  const once = newKey();
+  const onTake = async () => {
+    const [taken, o] = [row(), ofEmergency(object)];
+    if (taken) await addStep(taken, 'taken');
+    if (o) await post(o, 'answer', { once, body: { answer: 'coming', text: t('open.coming') } }); // for a sender with a TAK client or an earlier release
+  };
+  const el = h('div', { class: 'sos-answers' }, statePanel(row, { onTake, without: 'cancelled' }), lines);
   const paint = () => {
     const o = ofEmergency(object);
     const texts = answerLines(o);
     if (lines.textContent !== texts.join('')) replace(lines, texts.map((line) => h('p', line)));
     if (o && !object.mine && !lines.nextSibling) el.append(...answerButtons(o));
-    el.querySelector('[data-focus="coming"]')?.classList.toggle('primary', o?.answers?.[0].answer !== 'coming');
   };
   painters.set(el, paint);
   paint();
@@ -59,10 +67,7 @@ export function answerPanel(object) {
 /** @param {Obligation} o */
 function answerButtons(o) {
   const error = h('p', { class: 'error', role: 'alert' });
-  const once = newKey();
-  const coming = () => post(o, 'answer', { once, body: { answer: 'coming', text: t('open.coming') } });
   return [h('div', { class: 'open-actions' },
-    button(t('open.coming'), attempt(error, coming), { 'data-focus': 'coming' }),
     button(t('open.message'), () => write(o), { 'data-focus': 'message' }),
     state.calls && !forbidden('audio') ? button(t('open.call'), attempt(error, () => call(o)), { 'data-focus': 'call' }) : null), error];
 }

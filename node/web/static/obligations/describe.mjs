@@ -3,6 +3,7 @@
 import { isRoom } from '../lib/conversation.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
+import { headline, stateText } from '../report/state.mjs';
 import { preview } from '../ui/line.mjs';
 import { nameText, precedenceOf } from '../ui/parts.mjs';
 
@@ -10,7 +11,7 @@ import { nameText, precedenceOf } from '../ui/parts.mjs';
 
 const MAX_NAMES = 8;
 
-export const ICONS = { emergency: 'warn', order: 'chats', unconfirmed: 'expiry', ended: 'shield' };
+export const ICONS = { emergency: 'warn', report: 'reports', expired: 'expiry', order: 'chats', unconfirmed: 'expiry', ended: 'shield' };
 
 /**
  * Returns one line for each group of people, such as "Not read: Ann, Ben".
@@ -31,21 +32,28 @@ export const missingLines = (o) => grouped(o.missing ?? [], (p) => t(`open.reaso
 
 /** Says who has answered an own emergency, or how the user has answered another's. @param {Obligation | undefined} o */
 export function answerLines(o) {
-  if (o?.emergency.mine) return grouped(o.answers ?? [], (a) => t(`open.answered.${a.answer}`));
-  return (o?.answers ?? []).map((a) => (a.pending ? t('open.pending') : t(`open.you.${a.answer}`)));
+  const saidByStep = (/** @type {import('./list.mjs').Answer} */ a) => a.answer === 'coming' && o?.report?.steps?.some((s) => s.by.id === a.id);
+  const answers = (o?.answers ?? []).filter((a) => !saidByStep(a));
+  if (o?.emergency.mine) return grouped(answers, (a) => t(`open.answered.${a.answer}`));
+  return answers.map((a) => (a.pending ? t('open.pending') : t(`open.you.${a.answer}`)));
 }
 
+/** Returns the state of an emergency, once somebody has changed it, and then its answers. @param {Obligation | undefined} o */
+export const progressLines = (o) => [...o?.report?.steps ? [stateText(o.report)] : [], ...answerLines(o)];
+
 /** A burn-after-reading text is shown only in its chat, where reading starts its timer. @param {any} m */
-export const excerpt = (m) => (m.burn_s ? t('open.burns') : preview(m));
+export const excerpt = (m) => (m.burn_s ? t('open.burns') : m.report ? headline(m.report) : preview(m));
 
 /** `what` has no name or content. @param {Obligation} o */
 export function describe(o) {
   const m = o.message;
   const from = nameText(o.from);
   switch (o.kind) {
-    case 'emergency': return { what: t('open.emergency'), who: from, line: answerLines(o)[0] ?? text.label(o.emergency.label, 160) };
+    case 'emergency': return { what: t('open.emergency'), who: from, line: progressLines(o)[0] ?? text.label(o.emergency.label, 160) };
+    case 'report': return { what: t('open.report'), who: from, line: headline(o.report ?? { form: '' }) };
+    case 'expired': return { what: t('report.state.expired'), who: from, line: headline(o.report ?? { form: '' }) };
     case 'order': return { what: t('open.order'), who: isRoom(m.in) ? `${from}, ${nameText(m.to)}` : from, line: excerpt(m) };
-    case 'unconfirmed': return { what: t(o.overdue ? 'open.overdue' : 'open.unconfirmed', { precedence: precedenceOf(m) }), who: '', line: missingLines(o).join(' · ') };
+    case 'unconfirmed': return { what: t(o.overdue ? 'open.overdue' : 'open.unconfirmed', { precedence: precedenceOf(m) }), who: '', line: o.report ? t('open.untaken', { form: text.label(o.report.form, 24) }) : missingLines(o).join(' · ') };
     default: return { what: t('open.ended'), who: '', line: from };
   }
 }

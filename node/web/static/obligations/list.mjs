@@ -2,16 +2,19 @@
 // The user's obligations as the node lists them. Changes are published under the topic 'obligations'.
 import { call } from '../lib/api.mjs';
 import { until } from '../lib/i18n.mjs';
-import { changed, listen, on, state } from '../model.mjs';
+import { changed, on } from '../model.mjs';
+import { rowOfMessage } from '../report/list.mjs';
+import { keepLoaded } from './loader.mjs';
 
 /**
  * @typedef {{id: string, name: string}} Person
  * @typedef {Person & {answer: string, time: string, pending?: boolean}} Answer
  * @typedef {object} Obligation
  * @property {string} id
- * @property {'emergency' | 'order' | 'unconfirmed' | 'ended'} kind
+ * @property {'emergency' | 'report' | 'order' | 'unconfirmed' | 'expired' | 'ended'} kind
  * @property {Person} from
  * @property {string} time
+ * @property {import('../report/list.mjs').Row} [report]
  * @property {any} [emergency] the map object
  * @property {Answer[]} [answers]
  * @property {any} [message]
@@ -21,15 +24,13 @@ import { changed, listen, on, state } from '../model.mjs';
  * @property {boolean} [alerted]
  */
 
-const GATHER_MS = 300;
-const RETRY_MS = 5000;
 const REFRESH_MS = 30000; // catches what expires without an event
 
 export const obligations = {
-  /** The most pressing first, and then the ended emergencies. @type {Obligation[]} */ all: [],
+  /** The most pressing first, and then the expired and the ended emergencies. @type {Obligation[]} */ all: [],
   more: 0,
   loaded: false,
-  /** The ended emergencies that the user has closed on this page. @type {Set<string>} */ closed: new Set(),
+  /** The expired and ended emergencies that the user has closed on this page. @type {Set<string>} */ closed: new Set(),
 };
 
 on('forgotten', () => Object.assign(obligations, { all: [], more: 0, loaded: false }));
@@ -47,7 +48,9 @@ export const post = (o, action, how) => call('POST', `/obligations/${encodeURICo
 function affects(type, data) {
   if (type === 'object') return data.kind === 'emergency' || data.deleted;
   if (type === 'message' || type === 'state') {
-    return data.ask_ack || (data.outgoing && /^(flash|immediate)$/i.test(data.precedence)) || obligations.all.some((o) => o.id === data.id);
+    const urgentOwn = data.outgoing && /^(flash|immediate)$/i.test(data.precedence);
+    const ofReport = data.text && !data.edited ? type === 'message' && (data.report || data.step) : rowOfMessage(data.id);
+    return data.ask_ack || urgentOwn || ofReport || obligations.all.some((o) => o.id === data.id);
   }
   return ['answer', 'reset', 'policy', 'marks'].includes(type);
 }
@@ -58,42 +61,13 @@ function nextChange() {
   return Math.min(obligations.all.length ? REFRESH_MS : Infinity, ...due);
 }
 
-/** Keeps the list current, with one request at a time, until the returned function is called. */
-export function follow() {
-  let timer = 0;
-  let busy = false; // a request is running or about to start
-  let stale = false;
-  let stopped = false;
-  const soon = () => {
-    stale = true;
-    if (busy) return;
-    busy = true;
-    clearTimeout(timer);
-    timer = setTimeout(load, GATHER_MS);
-  };
-  const load = async () => {
-    stale = false;
-    const user = state.me?.id;
-    const response = await call('GET', '/obligations', { quiet: true }).catch((error) => ({ error }));
-    if (stopped) return;
-    busy = false;
-    if (!response.error && state.me?.id === user) {
-      Object.assign(obligations, { all: [...response.obligations, ...response.ended], more: response.more ?? 0, loaded: true });
-      changed('obligations');
-    }
-    const temporary = response.error?.code === 'unreachable' || response.error?.status >= 429;
-    const pause = temporary ? RETRY_MS : nextChange();
-    if (stale || response.partial) soon();
-    else if (pause < Infinity) timer = setTimeout(soon, pause);
-  };
-  const stops = [
-    listen((type, data) => { if (affects(type, data)) soon(); }),
-    on('conversations', () => { if (state.connection === 'polling') soon(); }),
-  ];
-  soon();
-  return () => {
-    stopped = true;
-    clearTimeout(timer);
-    stops.forEach((stop) => stop());
-  };
-}
+/** Keeps the list current until the returned function is called. */
+export const follow = () => keepLoaded({
+  path: () => '/obligations',
+  affects,
+  apply(response) {
+    Object.assign(obligations, { all: [...response.obligations, ...response.expired ?? [], ...response.ended], more: response.more ?? 0, loaded: true });
+    changed('obligations');
+  },
+  nextChange,
+}).stop;

@@ -8,6 +8,9 @@ import { icon } from '../lib/icons.mjs';
 import { rich } from '../lib/rich.mjs';
 import * as text from '../lib/text.mjs';
 import { changed, forbidden, on } from '../model.mjs';
+import { openReport } from '../report/detail.mjs';
+import { rowOfMessage } from '../report/list.mjs';
+import { headline, statePanel } from '../report/state.mjs';
 import { aged, ageNote, button, dialog, mapModules, nameText, precedenceChip, precedenceOf, reasonText } from '../ui/parts.mjs';
 import { answerPanel, attempt, closeDialogs } from './answer.mjs';
 import { describe, excerpt, ICONS, missingLines } from './describe.mjs';
@@ -55,6 +58,18 @@ const chatButton = (m) => button(t('open.chat'), () => {
   location.hash = messageLink(m);
 }, { 'data-focus': 'chat' });
 
+/** @param {Obligation} o */
+const reportButton = (o) => button(t('report.open'), () => openReport(o.report?.id ?? ''), { iconName: 'reports', 'data-focus': 'report' });
+
+/** @param {Obligation} o */
+const closeButton = (o) => button(t('open.dismiss'), () => {
+  obligations.closed.add(o.id);
+  changed('obligations');
+}, { 'data-focus': 'dismiss' });
+
+/** @param {Obligation} o */
+const reportSummary = (o) => o.report && [quote(headline(o.report)), statePanel(() => rowOfMessage(o.report?.id ?? '') ?? o.report)];
+
 /** @type {Record<Obligation['kind'], (o: Obligation, error: HTMLElement) => unknown>} */
 const BODIES = {
   emergency(o, error) {
@@ -74,13 +89,10 @@ const BODIES = {
       actions(whole || burned ? button(t('open.acknowledge'), acknowledge, { kind: 'primary', 'data-focus': 'ack' }) : null, chatButton(m))];
   },
   unconfirmed(o, error) {
-    return [quote(excerpt(o.message)), missingLines(o).map((line) => h('p', { class: 'open-missing' }, line)),
+    return [quote(excerpt(o.message)), (o.report ? [describe(o).line] : missingLines(o)).map((line) => h('p', { class: 'open-missing' }, line)),
       actions(chatButton(o.message), button(t('open.dismiss'), attempt(error, () => post(o, 'dismiss')), { 'data-focus': 'dismiss' }))];
   },
-  ended(o) {
-    return actions(button(t('open.dismiss'), () => {
-      obligations.closed.add(o.id);
-      changed('obligations');
-    }, { 'data-focus': 'dismiss' }));
-  },
+  report: (o) => [reportSummary(o), h('p', { class: 'open-missing' }, o.message && reasonText(o.message)), actions(reportButton(o))],
+  expired: (o) => [reportSummary(o), actions(reportButton(o), closeButton(o))],
+  ended: (o) => actions(closeButton(o)),
 };

@@ -1,24 +1,24 @@
 // @ts-check
-// Signals once when an own message becomes overdue, an emergency ends, or an own one is answered.
+// Signals once when an own message becomes overdue, an emergency ends or expires, or an own one is answered.
 import { notify, OBLIGATION_TAG, withdraw } from '../alerts/notify.mjs';
 import { signal } from '../alerts/signal.mjs';
 import { t } from '../lib/i18n.mjs';
 import { on } from '../model.mjs';
 import { announce } from '../ui/parts.mjs';
-import { answerLines, describe } from './describe.mjs';
+import { describe, progressLines } from './describe.mjs';
 import { obligations, post } from './list.mjs';
 
 /** @typedef {import('./list.mjs').Obligation} Obligation */
 
 /** Returns a key for each thing about an obligation that deserves a signal. @param {Obligation} o */
 function newsOf(o) {
-  if (o.emergency?.mine) return (o.answers ?? []).map((a) => `${o.id} ${a.id} ${a.answer}`);
-  return o.overdue || o.kind === 'ended' ? [o.id] : [];
+  if (o.emergency?.mine) return [...(o.answers ?? []).map((a) => `${o.id} ${a.id} ${a.answer}`), ...(o.report?.steps ?? []).filter((s) => s.by.id !== o.from.id).map((s) => `${o.id} ${s.message}`)];
+  return o.overdue || o.kind === 'ended' || o.kind === 'expired' ? [o.id] : [];
 }
 
 /** @param {Obligation} o */
 function tell(o) {
-  const { what, line } = o.emergency ? { what: t('open.answered'), line: answerLines(o).join(' · ') } : describe(o);
+  const { what, line } = o.emergency ? { what: t('open.answered'), line: progressLines(o).join(' · ') } : describe(o);
   announce(`${what}. ${line}`);
   notify({ tag: OBLIGATION_TAG + o.id, what, who: '', text: line, hash: location.hash || '#/chats', kind: o.overdue ? 'UNCONFIRMED' : undefined });
 }
@@ -47,7 +47,7 @@ export function signalNews(onsignal) {
     sounded = new Set(overdue.map((o) => o.id));
     owed.forEach((o) => post(o, 'alerted', { quiet: true }).catch(() => {})); // then it sounds again after a reload
     [...fresh, ...owed].forEach(onsignal);
-    if (owed.length || fresh.some((o) => o.overdue)) signal('UNCONFIRMED');
+    if (owed.length || fresh.some((o) => o.overdue || o.kind === 'expired')) signal('UNCONFIRMED');
     else if (fresh.length) signal(fresh[0].emergency ? 'MESSAGE' : 'ALL_CLEAR');
   });
 }

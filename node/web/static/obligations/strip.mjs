@@ -4,6 +4,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { addWords } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import { on } from '../model.mjs';
+import { prepareReports } from '../report/words.mjs';
 import { addToBar, noticeBar, post, removeFromBar } from '../ui/notices.mjs';
 import { ageNote, styles } from '../ui/parts.mjs';
 import { describe, ICONS } from './describe.mjs';
@@ -17,6 +18,7 @@ const NEWS_MS = 20000;
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('obligations-styles', new URL('./obligations.css', import.meta.url).pathname),
+  prepareReports(),
 ]);
 
 /** @typedef {import('./list.mjs').Obligation} Obligation */

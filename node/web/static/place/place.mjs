@@ -5,7 +5,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { addWords, ago, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import { changed, forbidden, listen, on, state } from '../model.mjs';
-import { answerLines } from '../obligations/describe.mjs';
+import { progressLines } from '../obligations/describe.mjs';
 import { ofEmergency } from '../obligations/list.mjs';
 import * as strip from '../obligations/strip.mjs';
 import { aged, button, dialog, errorText, styles } from '../ui/parts.mjs';
@@ -114,7 +114,7 @@ function status() {
     const where = isUnplaced(o) ? t('sos.unplaced') : o.fix_time && aged(o.fix_time, (time) => t('position.fixed', { ago: ago(time) }));
     return {
       state: `standing ${o.id} ${elsewhere}`, head: [t('sos.active'), silence(), interrupted() && gpsTrouble()].filter(Boolean).join(' · '),
-      words: [answerLines(ofEmergency(o)).map((line) => h('span', { class: 'own-answer' }, line, ' ')),
+      words: [progressLines(ofEmergency(o)).map((line) => h('span', { class: 'own-answer' }, line, ' ')),
         o.readers > 0 && t('sos.reached', { phones: o.fetched ?? 0, have: o.reached ?? 0, all: o.readers }), o.readers > 0 && where && ' · ', where],
       actions: [elsewhere && button(t('sos.follow'), () => follow(o), { id: 'sos-follow' }), ending(o.id)],
     };

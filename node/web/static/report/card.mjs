@@ -5,37 +5,67 @@ import { h } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { forbidden, listen } from '../model.mjs';
 import { findGrids } from '../place/grids.mjs';
+import { stepText } from '../ui/line.mjs';
 import { button } from '../ui/parts.mjs';
 import { withMap } from '../ui/readplace.mjs';
 import { readAloud } from './aloud.mjs';
 import { reportIcon } from './icons.mjs';
+import { reports, rowOfMessage } from './list.mjs';
 import { reportObject } from './onmap.mjs';
 import { correct } from './open.mjs';
+import { stateIcon, statePanel } from './state.mjs';
 import { withGaps } from './text.mjs';
 import { answerText, term } from './words.mjs';
 
 /** @param {any} m a message that has a report */
 export function reportCard(m) {
   const { form } = m.report;
-  const lines = withGaps(m.report);
-  const [grid] = findGrids(lines.find((line) => line.label === 'Location')?.value ?? '');
-  const canShow = Boolean(grid || m.report.symbol) && !forbidden('map');
   return h('div', { class: 'report' },
     h('p', { class: 'report-title' }, reportIcon(form), h('bdi', form)),
-    h('dl', { class: 'report-lines' }, lines.map((line, i) => h('div',
-      h('dt', h('span', { class: 'report-number' }, line.number !== lines[i - 1]?.number && line.number), h('bdi', term(line.label))),
-      h('dd', { class: line.value ? null : 'missing', dir: 'auto' }, answerText(form, line))))),
-    h('div', { class: 'report-actions' },
-      h('button', { type: 'button', class: 'button', 'data-focus': 'aloud', onclick: () => readMessage(m) }, reportIcon('aloud'), h('span', t('report.aloud'))),
-      canShow && button(t('report.map'), () => showOnMap(m, grid), { iconName: 'map', 'data-focus': 'map' }),
-      m.outgoing && !m.report.marker && !m.burn_s && button(t('report.correct'), () => correct(m), { 'data-focus': 'correct' })));
+    reportLines(m.report),
+    h('div', { class: 'report-actions' }, aloudButton(m), mapButton(m),
+      m.outgoing && !m.report.marker && !m.burn_s && button(t('report.correct'), () => correct(m), { 'data-focus': 'correct' })),
+    statePanel(() => rowOfMessage(m.id) ?? repeatedRow(m)));
+}
+
+/** Returns the row of the report that a message repeats. @param {any} m */
+function repeatedRow(m) {
+  const same = (/** @type {import('./list.mjs').Row} */ row) => row.from.id === m.from.id && JSON.stringify(row.report?.lines) === JSON.stringify(m.report.lines);
+  return m.again ? reports.all.find(same) : undefined;
+}
+
+/** @param {import('./text.mjs').Report} report */
+export function reportLines(report) {
+  const lines = withGaps(report);
+  return h('dl', { class: 'report-lines' }, lines.map((line, i) => h('div',
+    h('dt', h('span', { class: 'report-number' }, line.number !== lines[i - 1]?.number && line.number), h('bdi', term(line.label))),
+    h('dd', { class: line.value ? null : 'missing', dir: 'auto' }, answerText(report.form, line)))));
+}
+
+/** @param {any} m */
+export const aloudButton = (m) => h('button', { type: 'button', class: 'button', 'data-focus': 'aloud', onclick: () => readMessage(m) }, reportIcon('aloud'), h('span', t('report.aloud')));
+
+/** Returns nothing if the map cannot show the report. @param {any} m */
+export function mapButton(m, beforeMap = () => {}) {
+  const [grid] = findGrids(m.report.lines.find((/** @type {import('./text.mjs').Line} */ line) => line.label === 'Location')?.value ?? '');
+  const show = () => {
+    beforeMap();
+    showOnMap(m, grid);
+  };
+  return Boolean(grid || m.report.symbol) && !forbidden('map') && button(t('report.map'), show, { iconName: 'map', 'data-focus': 'map' });
+}
+
+/** Returns the content of a message that is a step. It leads to its report. @param {any} m */
+export function stepLine(m) {
+  const onclick = () => import('./detail.mjs').then(({ openReport }) => openReport(m.id));
+  return h('button', { type: 'button', class: 'report-state report-said', 'data-state': m.step.step, 'data-focus': 'step', onclick }, stateIcon(m.step.step), h('bdi', stepText(m.step)));
 }
 
 /** Opens the view for reading aloud, until the text is corrected, recalled or erased. @param {any} m */
 function readMessage(m) {
   const sheet = readAloud(m.report);
   const stop = listen((/** @type {string} */ _, /** @type {any} */ data) => {
-    if (data?.deleted === m.id || (data?.id === m.id && data.text !== m.text)) sheet.close();
+    if (data?.deleted === m.id || (data?.id === m.id && JSON.stringify(data.report?.lines) !== JSON.stringify(m.report.lines))) sheet.close();
   });
   sheet.el.addEventListener('close', stop);
 }

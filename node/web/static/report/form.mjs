@@ -11,6 +11,7 @@ import { readAloud } from './aloud.mjs';
 import { control } from './fields.mjs';
 import { reportIcon } from './icons.mjs';
 import { ownLocation, typedLocation } from './location.mjs';
+import { isUrgent, MUST_ACT, MustAct } from './mustact.mjs';
 import { publicWarning, recipientChoice, recipientName } from './recipients.mjs';
 import { dateTimeGroup, partsOf, reportOf, textOf } from './text.mjs';
 import { term } from './words.mjs';
@@ -38,6 +39,7 @@ export class ReportForm {
   #precedence;
   #sheet;
   #controls;
+  #mustAct;
   #hint = h('p', { class: 'quiet', id: 'report-place' });
   #warning = h('div');
   #error = h('p', { class: 'error', role: 'alert' });
@@ -51,10 +53,10 @@ export class ReportForm {
     this.#to = to;
     this.#precedence = precedence;
     this.#controls = new Map(form.fields.map((field) => [field.label, control(field, (value) => this.#set(field.label, value))]));
+    this.#mustAct = new MustAct(form, (list) => this.#set(MUST_ACT, list));
     this.#sheet = dialog(form.name, { cls: 'report-dialog', onclose: () => this.#cleanups.forEach((stop) => stop()) });
     this.#build();
     this.#address(this.#to);
-    this.#paint();
     replace(this.#error, error);
     if (forbidden('location')) return;
     this.#cleanups.push(keepCurrent());
@@ -101,7 +103,8 @@ export class ReportForm {
   }
 
   get #report() {
-    return reportOf(this.#form, Object.assign(this.#answers, { Location: this.#location.value }));
+    const fields = [...this.#form.fields, { label: MUST_ACT, kind: 'text' }];
+    return reportOf({ ...this.#form, fields }, Object.assign(this.#answers, { Location: this.#location.value, [MUST_ACT]: this.#mustAct.value }));
   }
 
   #build() {
@@ -117,8 +120,11 @@ export class ReportForm {
     }, { id: 'report-clear' }));
     const precedences = PRECEDENCES.map((p) => ({ value: p.toLowerCase(), label: t(`precedence.${p}`), icon: p }));
     replace(this.#sheet.body, this.#draft.more && restored, [...this.#controls.values()].map((c) => c.el),
-      choice(t('compose.precedence'), 'report-precedence', precedences, this.#precedence, (/** @type {string} */ p) => { this.#precedence = p; }),
-      !to && recipientChoice(this.#to, everybody, (picked) => this.#address(picked)));
+      choice(t('compose.precedence'), 'report-precedence', precedences, this.#precedence, (/** @type {string} */ p) => {
+        this.#precedence = p;
+        this.#paint();
+      }),
+      !to && recipientChoice(this.#to, everybody, (picked) => this.#address(picked)), this.#mustAct.el);
     const aloud = h('button', { type: 'button', class: 'button', id: 'report-aloud', 'aria-label': t('report.aloud'), title: t('report.aloud'), onclick: () => readAloud(this.#report) }, reportIcon('aloud'));
     this.#sheet.el.append(h('div', { class: 'report-foot' }, this.#warning, this.#error, h('div', { class: 'report-send' }, aloud, this.#submit)));
   }
@@ -129,11 +135,13 @@ export class ReportForm {
     this.#submit.disabled = !to;
     replace(this.#submit, h('span', to ? t('report.send', { name: recipientName(to) }) : t('report.to')));
     replace(this.#warning, publicWarning(to));
+    this.#paint();
   }
 
   #paint() {
     const answers = this.#answers;
     for (const [label, { show }] of this.#controls) show(answers[label] ?? '');
+    this.#mustAct.show(answers[MUST_ACT] ?? '', this.#to, this.#precedence);
     replace(this.#hint, this.#location.hint);
     this.#sheet.el.querySelector('#report-own').hidden = !('Location' in this.#typed);
   }
@@ -164,8 +172,9 @@ export class ReportForm {
   #queue(keep, text) {
     const typed = this.#typed;
     for (const label of ['Frequency', 'Callsign']) if (label in typed) previous.set(label, typed[label]);
+    const asks = isUrgent(this.#form.name, this.#precedence) || Boolean(this.#mustAct.value || this.#form.must_act);
     this.#draft.more = null; // stored in the same write as the text
-    keep.addText(this.#to, text, { precedence: this.#precedence, ask_ack: true }, (e) => {
+    keep.addText(this.#to, text, { precedence: this.#precedence, ask_ack: asks }, (e) => {
       this.#sheet.close();
       this.#typed = typed;
       new ReportForm(this.#form, this.#context, { to: this.#to, precedence: this.#precedence, error: errorText(e) });
@@ -178,7 +187,7 @@ export class ReportForm {
     this.#showChat();
   }
 
-  /** Leads to the chat, which shows delivery and acknowledgements, as soon as it is listed. */
+  /** Leads to the chat, which shows its delivery and its state, as soon as it is listed. */
   #showChat() {
     const chat = conversationIn(this.#to);
     if (!chat && !this.#context.to) return;

@@ -3,6 +3,7 @@
 import { svg } from '../lib/dom.mjs';
 
 const PATHS = new Map([
+  ['SOS', 'M12 3.500L2.500 20h19zM12 10v4.500M12 17.300h.01'],
   ['MEDEVAC', 'M9 3h6v6h6v6h-6v6H9v-6H3V9h6z'],
   ['SALUTE', 'M12 2l10 10-10 10L2 12zM12 12h.01'],
   ['SITREP', 'M5 21V4h15v10H5'],

@@ -5,6 +5,8 @@ import { h } from '../lib/dom.mjs';
 import { toMGRS } from '../lib/position.mjs';
 import { t } from '../lib/i18n.mjs';
 import { linkButton } from '../ui/parts.mjs';
+import { rowOfObject } from './list.mjs';
+import { statePanel } from './state.mjs';
 import { answerText, term } from './words.mjs';
 
 const idOf = (/** @type {string} */ message) => `OUTRIDER.report.${message}`; // no stored object has this prefix
@@ -25,6 +27,6 @@ export function reportObject(m) {
 /** Reports whether an event of the node ends the object of a report. @type {(data: any, object: {id: string}) => boolean} */
 export const endsReport = (data, { id }) => id === idOf(data?.deleted) || (id === idOf(data?.id) && Boolean(data.edited || !data.text));
 
-/** Returns the link from an object's card to its report, if it is one. @param {{report?: string}} object */
-export const reportLink = ({ report }) => report && h('div', { class: 'place-keys' },
-  linkButton(t('report.open'), report, /** @type {object} */ ({ kind: 'report-link', iconName: 'chats', 'data-focus': 'chat' })));
+/** Returns the state of an object's report and the link to it, if it has them. @param {{id: string, report?: string}} object */
+export const reportLink = (object) => [statePanel(() => rowOfObject(object)), object.report && h('div', { class: 'place-keys' },
+  linkButton(t('report.open'), object.report, /** @type {object} */ ({ kind: 'report-link', iconName: 'chats', 'data-focus': 'chat' })))];

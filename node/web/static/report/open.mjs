@@ -7,6 +7,7 @@ import { on, state } from '../model.mjs';
 import { dialog } from '../ui/parts.mjs';
 import { ReportForm } from './form.mjs';
 import { reportIcon } from './icons.mjs';
+import { MUST_ACT } from './mustact.mjs';
 import { BUILT_IN } from './text.mjs';
 
 /**
@@ -76,8 +77,8 @@ export function addReportButton(/** @type {import('../ui/composer.mjs').Composer
 }
 
 /**
- * Opens the form with the answers of an own report. A text that asks for acknowledgement cannot be
- * edited, so the correction is a new report. The original is recalled only once the node has that.
+ * Opens the form with the answers of an own report. The correction is a new report, so that it
+ * alerts and asks again. The original is recalled only once the node has that.
  * @param {any} m
  */
 export async function correct(m) {
@@ -85,7 +86,7 @@ export async function correct(m) {
   if (isLocked()) return;
   /** @type {import('./text.mjs').Line[]} */
   const lines = m.report.lines;
-  const form = all.forms.find((f) => f.name === m.report.form) ?? { name: m.report.form, fields: lines.map(({ number, label }) => ({ number, label, kind: 'text' })) };
-  const answers = Object.fromEntries(form.fields.map(({ label }) => [label, lines.find((line) => line.label === label)?.value ?? '']));
+  const form = all.forms.find((f) => f.name === m.report.form) ?? { name: m.report.form, fields: lines.filter(({ label }) => label !== MUST_ACT).map(({ number, label }) => ({ number, label, kind: 'text' })) };
+  const answers = Object.fromEntries([...form.fields, { label: MUST_ACT }].map(({ label }) => [label, lines.find((line) => line.label === label)?.value ?? '']));
   new ReportForm({ ...form, precedence: m.precedence }, { ...all, to: m.in, original: { id: m.id, answers } });
 }

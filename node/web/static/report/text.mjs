@@ -6,7 +6,7 @@ import builtIn from './builtin.mjs';
 /**
  * @typedef {{name: string, code?: string}} Option
  * @typedef {{number?: number, label: string, kind: string, required?: boolean, options?: Option[]}} Field
- * @typedef {{name: string, precedence: string, fields: Field[]}} Form
+ * @typedef {{name: string, precedence: string, fields: Field[], must_act?: string}} Form
  * @typedef {{number?: number, label: string, value: string}} Line
  * @typedef {{form: string, lines: Line[]}} Report
  * @typedef {Record<string, string>} Answers by label

@@ -52,8 +52,11 @@ function linkToOriginal(el, { conversation, reply_to: q }) {
 /** @param {Message} m */
 export const above = (m) => [
   m.mentions?.some(isMe) ? h('p', { class: 'said' }, h('span', { class: 'chip mention' }, t('talk.mentioned'))) : null,
-  m.reply_to ? linkToOriginal(quote(m.reply_to), m) : null,
+  m.reply_to && !('step' in m) ? linkToOriginal(quote(m.reply_to), m) : null,
 ];
+
+/** A report is taken instead of being acknowledged, unless it burns. @param {Message} m */
+const isReport = (m) => 'report' in m && !m.burn_s;
 
 /** @param {Message} m */
 export function below(m) {
@@ -63,7 +66,7 @@ export function below(m) {
     m.edited ? h('span', { class: 'chip' }, t(m.edit_pending ? 'talk.edit_pending' : 'talk.edited')) : null,
     m.burn_s ? h('span', { class: 'chip burns' }, icon('eye'), `${t('compose.burn')}: ${span(m.burn_s)}`) : null,
     m.starred ? h('span', { class: 'chip' }, icon('star'), t('talk.starred')) : null,
-    levelOf(m) && isUnseen(m) && !m.acks ? h('span', { class: 'chip tap-hint' }, icon('eye'), t('talk.tap')) : null,
+    levelOf(m) && isUnseen(m) && (!m.acks || isReport(m)) ? h('span', { class: 'chip tap-hint' }, icon('eye'), t('talk.tap')) : null,
   ].filter(Boolean);
   return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m), radioQuestion(m)];
 }
@@ -76,7 +79,7 @@ export const sign = (reaction) => text.plain(reaction);
 
 /** @param {Message} m */
 function acknowledgement(m) {
-  if (!m.acks?.length) return null;
+  if (!m.acks?.length || isReport(m)) return null;
   const have = m.acks.filter((a) => a.time).length;
   const done = have === m.acks.length;
   if (m.outgoing || done) {

@@ -2,7 +2,7 @@
 // One-line summaries of messages, for lists, quotes and call records.
 import * as text from '../lib/text.mjs';
 import { shownName } from '../lib/folder.mjs';
-import { span, t } from '../lib/i18n.mjs';
+import { has, span, t } from '../lib/i18n.mjs';
 import { unmarked } from '../lib/markup.mjs';
 import { isOwn } from '../model.mjs';
 import { lengthOf, minutes } from '../voice/note.mjs';
@@ -16,6 +16,7 @@ const MAX_SOURCE = 1000; // characters of a text from which its summary is made
  * @property {string} state
  * @property {string} [text]
  * @property {{name?: string, media_type?: string}} [file]
+ * @property {{step: string, form: string, from: string}} [step]
  * @property {{note?: string}} [location]
  * @property {{status: string, duration_s?: number}} [call]
  */
@@ -33,8 +34,12 @@ export function preview(m) {
   if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
   if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.snippet(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);
+  if (m.step) return has('report.title') ? stepText(m.step) : text.snippet(m.text?.split('\n')[0], 160);
   return text.snippet(unmarked(m.text?.slice(0, MAX_SOURCE) ?? ''), 160);
 }
+
+/** Returns what the step of a report says, once report/ has loaded its words. @param {NonNullable<Message['step']>} step */
+export const stepText = (step) => t(`report.said.${step.step}`, { form: text.label(step.form, 24), name: text.label(step.from, 60) });
 
 const OUTCOMES = ['starting', 'completed', 'missed', 'cancelled', 'declined'];
 

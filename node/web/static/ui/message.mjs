@@ -6,7 +6,7 @@ import { rich } from '../lib/rich.mjs';
 import * as text from '../lib/text.mjs';
 import { clock, day, fullTime, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
-import { reportCard } from '../report/card.mjs';
+import { reportCard, stepLine } from '../report/card.mjs';
 import { linkGrids, positionCard } from '../place/card.mjs';
 import { ageNote, button, bytes, conferenceRows, details, expiryChip, fileHeld, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
@@ -68,6 +68,7 @@ function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
   if (m.verify) return h('div', h('p', { class: 'text' }, t(`key.step.${m.verify}`)), isOwn(m) ? null : button(t('key.compare'), () => compareKey(m.from.id), { iconName: 'key', 'data-focus': 'verify' }));
   if (m.report) return reportCard(m);
+  if (m.step) return stepLine(m);
   if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
   if (m.type === 'file' && m.file) return slots.file && !m.file.no_inline ? slots.file(m, () => fileContent(m)) : fileContent(m);
   if (m.type === 'location' && m.location) return positionCard(m);

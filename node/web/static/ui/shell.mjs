@@ -14,7 +14,7 @@ import { failuresBar, stepThrough } from './failures.mjs';
 import { noticeBar } from './notices.mjs';
 
 const NAV = ['chats', 'map', 'people', 'files', 'more'];
-const BELOW_MORE = ['devices', 'mesh', 'status', 'settings', 'node'];
+const BELOW_MORE = ['reports', 'devices', 'mesh', 'status', 'settings', 'node'];
 const panelModules = onDemand('../panel/panel.mjs');
 const SCREENS = [...NAV.slice(1), ...BELOW_MORE];
 const BADGES = { chats: 'nav-badge', more: 'nav-warn' };

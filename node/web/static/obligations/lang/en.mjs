@@ -5,6 +5,8 @@ export default {
   'open.more': 'Not shown: {count}',
   'open.emergency': 'EMERGENCY',
   'open.ended': 'Emergency ended',
+  'open.report': 'To take',
+  'open.untaken': 'Nobody has taken the {form}',
   'open.order': 'To acknowledge',
   'open.unconfirmed': '{precedence} unconfirmed',
   'open.overdue': '{precedence} overdue',
