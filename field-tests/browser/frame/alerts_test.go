@@ -51,7 +51,7 @@ func TestNobodyMissesAnAlert(t *testing.T) {
 		t.Fatalf("PRIORITY alerts: bars %q", got)
 	}
 	bob.Run("group", "create", "Convoy", "alice")
-	bob.Run("send", "group:Convoy", "-p", "immediate", "Bridge is down")
+	bob.Run("send", "Convoy", "-p", "immediate", "Bridge is down")
 	a.Shows(`#alert[role="alert"]`, "IMMEDIATE bob in Convoy")
 	a.Must(a.Wait("a tone and a rhythm", `felt.tones === 1 && felt.rhythms[0] === 3`))
 	a.Judge("alert-immediate")

@@ -7,9 +7,10 @@ import * as text from '../lib/text.mjs';
 import { addWords, clock, t } from '../lib/i18n.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { changed, listen, on, state } from '../model.mjs';
+import { brief } from '../report/brief.mjs';
 import { preview } from '../ui/line.mjs';
 import { addToBar, noticeBar, post, removeFromBar } from '../ui/notices.mjs';
-import { aged, ageNote, iconButton, nameText, styles } from '../ui/parts.mjs';
+import { aged, ageNote, iconButton, nameText, placeModules, styles } from '../ui/parts.mjs';
 import { followPolicy, notify, OBLIGATION_TAG, WATCH_TAG, withdraw } from './notify.mjs';
 import { complete, follow, levelOf, markOpened, pending } from './pending.mjs';
 import { askForSound, repeat, signal, soundWithheld } from './signal.mjs';
@@ -26,6 +27,7 @@ const REFRESH_MS = 5000; // catches alerts that expire without an event
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('alerts-styles', new URL('./alerts.css', import.meta.url).pathname),
+  placeModules(), // the words of reports and of the compass
 ]);
 
 /**
@@ -62,7 +64,7 @@ export function watch() {
   const gestureListeners = new AbortController();
   for (const type of ['click', 'keyup']) addEventListener(type, askForSound, { capture: true, signal: gestureListeners.signal });
   const timer = setInterval(update, REFRESH_MS);
-  const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs'], update), on('sound', paintHint), on('policy', followPolicy), listen(notifyOfOrdinary)];
+  const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs', 'own'], update), on('sound', paintHint), on('policy', followPolicy), listen(notifyOfOrdinary)];
   askForSound();
   paintHint();
   update();
@@ -91,7 +93,7 @@ const sender = (m) => (isRoom(m.in) ? t('alert.in', { name: nameText(m.from), ro
  */
 function previewText(m) {
   if (m.state === 'recalled') return t('alert.recalled', { time: clock(m.sent) });
-  const words = m.burn_s ? t('alert.burns') : preview(m);
+  const words = m.burn_s ? t('alert.burns') : m.report ? brief(m.report) : preview(m);
   return m.edited ? t('alert.edited', { text: words }) : words;
 }
 

@@ -3,6 +3,7 @@
 import { isRoom } from '../lib/conversation.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
+import { brief } from '../report/brief.mjs';
 import { headline, stateText } from '../report/state.mjs';
 import { preview } from '../ui/line.mjs';
 import { nameText, precedenceOf } from '../ui/parts.mjs';
@@ -50,7 +51,7 @@ export function describe(o) {
   const from = nameText(o.from);
   switch (o.kind) {
     case 'emergency': return { what: t('open.emergency'), who: from, line: progressLines(o)[0] ?? text.label(o.emergency.label, 160) };
-    case 'report': return { what: t('open.report'), who: from, line: headline(o.report ?? { form: '' }) };
+    case 'report': return { what: t('open.report'), who: from, line: brief(o.report ?? { form: '' }) };
     case 'expired': return { what: t('report.state.expired'), who: from, line: headline(o.report ?? { form: '' }) };
     case 'order': return { what: t('open.order'), who: isRoom(m.in) ? `${from}, ${nameText(m.to)}` : from, line: excerpt(m) };
     case 'unconfirmed': return { what: t(o.overdue ? 'open.overdue' : 'open.unconfirmed', { precedence: precedenceOf(m) }), who: '', line: o.report ? t('open.untaken', { form: text.label(o.report.form, 24) }) : missingLines(o).join(' · ') };

@@ -8,6 +8,7 @@ import { changed, forbidden, listen, on, state } from '../model.mjs';
 import { progressLines } from '../obligations/describe.mjs';
 import { ofEmergency } from '../obligations/list.mjs';
 import * as strip from '../obligations/strip.mjs';
+import { followOpenCount } from '../report/badge.mjs';
 import { aged, button, dialog, errorText, styles } from '../ui/parts.mjs';
 import { duty } from '../watch/load.mjs';
 import { isUnplaced } from './age.mjs';
@@ -85,7 +86,7 @@ export function mount(top) {
   const { key, bar, stop } = controls('', status);
   top.querySelector('.bars')?.before(key);
   top.append(bar);
-  const stops = [track(), strip.mount(), followNews(), followDialogs(), stop, listen((type, m) => {
+  const stops = [track(), strip.mount(), followNews(), followOpenCount(), followDialogs(), stop, listen((type, m) => {
     if (type === 'reset' || (type === 'message' && m.outgoing && m.location?.live_until)) refreshShares();
   })];
   refreshShares();

@@ -45,7 +45,7 @@ export function moreView({ onlogout }) {
   paint();
   return {
     el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))),
-      h('ul', { class: 'cards' }, dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')),
+      h('ul', { class: 'cards' }, Object.assign(screenRow('files'), { className: 'more-files' }), dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')),
         screenRow('devices', 'fetched'), screenRow('settings'), screenRow('status', 'status', warning), nodeRow, adminRow, eraseRow),
       button(t('settings.logout'), onlogout, { kind: 'wide', iconName: 'lock', id: 'lock' })),
     leave: on(['status', 'policy'], paint),

@@ -17,6 +17,7 @@ const MAX_SOURCE = 1000; // characters of a text from which its summary is made
  * @property {string} [text]
  * @property {{name?: string, media_type?: string}} [file]
  * @property {{step: string, form: string, from: string}} [step]
+ * @property {{form: string, summary?: string}} [report]
  * @property {{note?: string}} [location]
  * @property {{status: string, duration_s?: number}} [call]
  */
@@ -34,6 +35,7 @@ export function preview(m) {
   if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
   if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.snippet(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);
+  if (m.report) return text.snippet([m.report.form, m.report.summary].filter(Boolean).join(', '), 160);
   if (m.step) return has('report.title') ? stepText(m.step) : text.snippet(m.text?.split('\n')[0], 160);
   return text.snippet(unmarked(m.text?.slice(0, MAX_SOURCE) ?? ''), 160);
 }

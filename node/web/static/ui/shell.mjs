@@ -13,8 +13,8 @@ import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
 import { noticeBar } from './notices.mjs';
 
-const NAV = ['chats', 'map', 'people', 'files', 'more'];
-const BELOW_MORE = ['reports', 'devices', 'mesh', 'status', 'settings', 'node'];
+const NAV = ['chats', 'map', 'reports', 'people', 'files', 'more'];
+const BELOW_MORE = ['devices', 'mesh', 'status', 'settings', 'node'];
 const panelModules = onDemand('../panel/panel.mjs');
 const SCREENS = [...NAV.slice(1), ...BELOW_MORE];
 const BADGES = { chats: 'nav-badge', more: 'nav-warn' };

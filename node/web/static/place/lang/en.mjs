@@ -2,6 +2,8 @@
 // The words of the SOS button and of position cards.
 export default {
   'map.grid_assumed': 'This is a short grid. The nearest matching 100 km square is assumed: check it.',
+  'position.compass': 'N NE E SE S SW W NW',
+  'reports.badge': 'Open emergencies: {count}',
   'position.news': 'New on the map: {count}',
   'position.fixed': 'position: {ago}',
   'position.is.live': 'live',

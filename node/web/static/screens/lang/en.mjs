@@ -31,6 +31,7 @@ export default {
   'people.empty_title': 'You are alone here so far',
   'more.admin': 'Administration',
   'more.admin.what': 'People, groups and nodes; needs the admin password',
+  'more.files': 'Sent, received and saved files',
   'more.devices': 'ATAK, phone apps, cameras, other nodes and sessions',
   'settings.become_admin': 'Become an admin',
   'remedy.node': 'This node',
