@@ -170,7 +170,7 @@ func TestLivePositionIsOneCardInAGroup(t *testing.T) {
 	s.Shows(".position", "live until")
 	s.Judge("live-card")
 	const position = `fetch('/v1/locations', {headers: {'Outrider-Rooms': '1'}}).then((r) => r.json()).then(({messages: [m]}) => `
-	other.Must(other.Wait("the page to mark the card as read", position+`!m.unread)`))
+	other.Must(other.Wait("a card that is not unread", position+`!m.unread)`))
 	other.Must(other.Go("#/people"))
 	s.Tap(".position button", "Stop")
 	s.Shows(".position", "ended")

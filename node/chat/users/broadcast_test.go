@@ -108,8 +108,8 @@ func TestTAKPositionsStayOutOfTheRoomOfAll(t *testing.T) {
 			})
 		}
 		got := must(b.session().Conversations(t.Context()))
-		if len(got) != 1 || got[0].To != with(a.user.id) || got[0].Unread != 1 || got[0].Last.From.ID != a.user.id {
-			t.Errorf("the recipient's chats = %+v, want the direct one with one unread position", got)
+		if len(got) != 1 || got[0].To != with(a.user.id) || got[0].Unread != 0 || got[0].Last.From.ID != a.user.id {
+			t.Errorf("the recipient's chats = %+v, want the direct one with the position and nothing unread", got)
 		}
 		if got := must(b.session().Rooms(t.Context())); len(got) != 0 {
 			t.Errorf("rooms = %+v, want none", got)

@@ -391,8 +391,8 @@ func TestLiveLocations(t *testing.T) {
 				t.Errorf("%s sees %v, want the static one and the newest", d.user.name, lats)
 			}
 		}
-		if c, _ := p.db.session().Conversations(t.Context()); c[0].Unread != 2 {
-			t.Errorf("%d unread", c[0].Unread)
+		if c, _ := p.db.session().Conversations(t.Context()); c[0].Unread != 1 {
+			t.Errorf("%d unread, want 1: the static position", c[0].Unread)
 		}
 	})
 }
