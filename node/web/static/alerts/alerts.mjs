@@ -7,10 +7,10 @@ import * as text from '../lib/text.mjs';
 import { addWords, clock, t } from '../lib/i18n.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { changed, listen, on, state } from '../model.mjs';
-import { brief } from '../report/brief.mjs';
 import { preview } from '../ui/line.mjs';
 import { addToBar, noticeBar, post, removeFromBar } from '../ui/notices.mjs';
-import { aged, ageNote, iconButton, nameText, placeModules, styles } from '../ui/parts.mjs';
+import { aged, ageNote, iconButton, nameText, styles } from '../ui/parts.mjs';
+import { slots } from '../ui/slots.mjs';
 import { followPolicy, notify, OBLIGATION_TAG, WATCH_TAG, withdraw } from './notify.mjs';
 import { complete, follow, levelOf, markOpened, pending } from './pending.mjs';
 import { askForSound, repeat, signal, soundWithheld } from './signal.mjs';
@@ -27,7 +27,6 @@ const REFRESH_MS = 5000; // catches alerts that expire without an event
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('alerts-styles', new URL('./alerts.css', import.meta.url).pathname),
-  placeModules(), // the words of reports and of the compass
 ]);
 
 /**
@@ -50,6 +49,8 @@ export function watch() {
     // Repaint only on change: a button that is replaced during a press loses the click.
     if (signature !== painted) paint(bar, list);
     painted = signature;
+    const way = bar.querySelector('.alert-way'); // changes as the user moves
+    if (way && way.textContent !== wayTo(list[0])) way.textContent = wayTo(list[0]);
     // A modal dialog hides and disables everything outside it, so the bar moves into the topmost
     // dialog.
     const parent = (list.length && [...document.querySelectorAll('dialog[open]')].at(-1)) || noticeBar;
@@ -64,7 +65,7 @@ export function watch() {
   const gestureListeners = new AbortController();
   for (const type of ['click', 'keyup']) addEventListener(type, askForSound, { capture: true, signal: gestureListeners.signal });
   const timer = setInterval(update, REFRESH_MS);
-  const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs', 'own'], update), on('sound', paintHint), on('policy', followPolicy), listen(notifyOfOrdinary)];
+  const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs', 'own', 'slots'], update), on('sound', paintHint), on('policy', followPolicy), listen(notifyOfOrdinary)];
   askForSound();
   paintHint();
   update();
@@ -93,7 +94,7 @@ const sender = (m) => (isRoom(m.in) ? t('alert.in', { name: nameText(m.from), ro
  */
 function previewText(m) {
   if (m.state === 'recalled') return t('alert.recalled', { time: clock(m.sent) });
-  const words = m.burn_s ? t('alert.burns') : m.report ? brief(m.report) : preview(m);
+  const words = m.burn_s ? t('alert.burns') : preview(m);
   return m.edited ? t('alert.edited', { text: words }) : words;
 }
 
@@ -102,6 +103,9 @@ function describe({ level, message, thing }) {
   if (message) return { what: t(`precedence.${level}`), who: sender(message), text: previewText(message), hash: messageLink(message) };
   return { what: t('alert.emergency'), who: nameText({ name: thing?.author_name, id: thing?.author }), text: text.label(thing?.label, 160), hash: '#/map' };
 }
+
+/** Returns the distance and direction of an alert's report, to follow its text. @param {Alert} alert */
+const wayTo = ({ message: m }) => (m?.report && !m.burn_s && slots.report?.wayTo(m.report)) || '';
 
 /** Leads to an alert's message, or to its place on the map. @param {Alert} alert */
 function open(alert) {
@@ -115,7 +119,7 @@ function open(alert) {
 /** Its key is that of its obligation, if it has one, so that it is counted once. @param {Alert} alert */
 function itemOf(alert) {
   const { what, who, text: words } = describe(alert);
-  return { key: alert.message?.id ?? alert.key, title: `${what} ${who}`, words, open: () => open(alert) };
+  return { key: alert.message?.id ?? alert.key, title: `${what} ${who}`, words: words + wayTo(alert), open: () => open(alert) };
 }
 
 /**
@@ -140,7 +144,7 @@ function paint(bar, list) {
     h('button', { type: 'button', class: 'alert-open', id: 'alert-open', onclick: () => open(first) }, icon(first.thing ? 'warn' : first.level),
       h('span', { class: 'alert-words' },
         h('span', { class: 'alert-head' }, h('b', what), ' ', h('bdi', who), ' ', note ? null : aged(first.time)), ' ', note, ' ',
-        h('bdi', { class: 'alert-text' }, line)), ' ',
+        h('bdi', { class: 'alert-text' }, line, h('span', { class: 'alert-way', 'aria-hidden': 'true' }))), ' ',
       h('span', { class: 'alert-go' }, t('alert.open'))),
     list.every(isSilenced) ? null : iconButton('muted', t('alert.silence'), silence, { id: 'alert-silence' }));
   // Otherwise a screen reader announces the alert again whenever its age changes.

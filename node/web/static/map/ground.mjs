@@ -258,7 +258,7 @@ export class Ground {
     replace(this.#things, drawings.drawn, tracksOf(f, tracks), measured && wayLine(f, own, target), scene.waypoint && waypointRing(f, scene.waypoint), marks.drawn, sketch?.picture(f));
     replace(this.#truncationNote, Math.max(drawings.of, marks.of) > MOST_MARKS && t('map.cut'));
     this.#svgRoot.setAttribute('aria-label', t('map.picture', { n: things.length }));
-    if (drawings.of + marks.of + tracks.length > MAX_LIVE_THINGS) this.#crowdedFrame = f;
+    if (drawings.of + marks.things + tracks.length > MAX_LIVE_THINGS) this.#crowdedFrame = f;
   }
 
   /**

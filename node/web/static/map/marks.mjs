@@ -204,15 +204,15 @@ function edgeTowards(frame, { x, y }) {
  * @type {(f: Frame, things: Thing[], chosen: string) => Sign[]}
  */
 function signsOf(frame, things, chosen) {
-  const spots = things.toSorted((a, b) => rankOf(a, chosen) - rankOf(b, chosen)).flatMap((m) => {
+  const spots = things.flatMap((m) => {
     const [x, y] = frame.place(m.lat, m.lon);
     const beyond = !(x >= 6 && y >= 6 && x <= frame.width - 6 && y <= frame.height - 6);
     const pointedTo = !m.object || m.alarm || m.kind === 'emergency' || (m.id === chosen && !m.outline);
     if (beyond && !pointedTo) return [];
     const family = familyOf(m, chosen);
-    return { m, beyond, family: family && beyond ? 'beyond' : family, ...(beyond ? edgeTowards(frame, { x, y }) : { x, y }) };
+    return { m, beyond, rank: rankOf(m, chosen), family: family && beyond ? 'beyond' : family, ...(beyond ? edgeTowards(frame, { x, y }) : { x, y }) };
   });
-  return crowdsOf(spots).map(({ x, y, members }) => {
+  return crowdsOf(spots.sort((a, b) => a.rank - b.rank)).map(({ x, y, members }) => {
     const all = members.map(({ m }) => m);
     const people = all.filter((m) => m.message); // they stand for the SITREPs among them
     const shown = members[0].family === 'people' && people.length > 0 ? people : all;
@@ -224,7 +224,8 @@ function signsOf(frame, things, chosen) {
 /**
  * Draws the marks. Nothing covers an alarm: other signs give way to it, and it gives way to the
  * `controls` that float on the map. `crowds` has the things of each crowd by the id of its mark.
- * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[], controls: Room[]) => Part & {crowds: Map<string, Thing[]>}}
+ * `of` counts signs, and `things` what they stand for.
+ * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[], controls: Room[]) => Part & {things: number, crowds: Map<string, Thing[]>}}
  */
 export function marksOf(frame, things, chosen, reserved, controls) {
   const all = signsOf(frame, things, chosen);
@@ -244,7 +245,8 @@ export function marksOf(frame, things, chosen, reserved, controls) {
     if (sign.beyond) return drawEdgeArrow(frame, sign, chosen, occupied);
     return sign.things.length > 1 ? drawCrowd(frame, sign, occupied) : drawMark(frame, sign, chosen, occupied);
   };
-  return { of: all.length, drawn: signs.map(draw).reverse(), crowds: new Map(signs.filter((s) => s.things.length > 1).map((s) => [crowdID(s.things), s.things])) };
+  const crowds = new Map(signs.filter((s) => s.things.length > 1).map((s) => [crowdID(s.things), s.things]));
+  return { of: all.length, things: all.reduce((sum, s) => sum + s.things.length, 0), drawn: signs.map(draw).reverse(), crowds };
 }
 
 /**

@@ -249,8 +249,10 @@ const MEDEVAC = 'b-r-f-h-c';
 function withState(thing) {
   const callsForHelp = thing.kind === 'emergency' || thing.type === MEDEVAC;
   const state = (callsForHelp || thing.object.report) && rowOfObject(thing.object)?.state;
-  if (thing.object.report && (state === 'cancelled' || state === 'replaced') && thing.id !== look.chosen) return [];
-  const old = Date.parse(thing.object.stale) <= now() || ['done', 'cancelled', 'replaced'].includes(state || '');
+  const withdrawn = state === 'cancelled' || state === 'replaced';
+  if (withdrawn && thing.object.report && thing.id !== look.chosen) return [];
+  const helped = callsForHelp && state === 'done'; // an enemy is still there when its report is done
+  const old = withdrawn || helped || Date.parse(thing.object.stale) <= now();
   const alarm = state === 'taken' ? 'taken' : 'open';
   return { ...thing, old, alarm: callsForHelp && !old ? alarm : undefined, status: hasOldFix(thing.object, now()) ? 'lost' : undefined };
 }

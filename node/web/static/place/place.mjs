@@ -9,7 +9,10 @@ import { progressLines } from '../obligations/describe.mjs';
 import { ofEmergency } from '../obligations/list.mjs';
 import * as strip from '../obligations/strip.mjs';
 import { followOpenCount } from '../report/badge.mjs';
+import { wayTo } from '../report/brief.mjs';
+import { headline } from '../report/state.mjs';
 import { aged, button, dialog, errorText, styles } from '../ui/parts.mjs';
+import { slots } from '../ui/slots.mjs';
 import { duty } from '../watch/load.mjs';
 import { isUnplaced } from './age.mjs';
 import { atSender, emergency, end, follow, lockedOnWatch, raise, raiseBehindLock, resumeUnsent, track } from './emergency.mjs';
@@ -86,6 +89,8 @@ export function mount(top) {
   const { key, bar, stop } = controls('', status);
   top.querySelector('.bars')?.before(key);
   top.append(bar);
+  slots.report = { headline, wayTo };
+  changed('slots');
   const stops = [track(), strip.mount(), followNews(), followOpenCount(), followDialogs(), stop, listen((type, m) => {
     if (type === 'reset' || (type === 'message' && m.outgoing && m.location?.live_until)) refreshShares();
   })];

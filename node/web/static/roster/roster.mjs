@@ -54,7 +54,7 @@ function group(kind, title) {
   const heading = h('h2');
   const list = h('ul', { class: 'roster', id: `roster-${kind}` });
   const el = h('div', { class: 'roster-group', hidden: true }, heading, list);
-  const signature = (/** @type {User} */ u) => JSON.stringify([u, { ...roster.entries.get(u.id), place: 0 }, hasTwin(u), forbidden('map'), currentLanguage()]);
+  const signature = (/** @type {User} */ u) => JSON.stringify([u, { ...roster.entries.get(u.id), place: 0 }, hasTwin(u), forbidden('map'), state.connection === 'down', currentLanguage()]);
   const paint = (/** @type {User[]} */ all) => {
     const users = all.filter((u) => stateOf(u) === kind);
     el.hidden = users.length === 0;

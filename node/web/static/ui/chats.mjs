@@ -35,7 +35,7 @@ export function chatList() {
     view.shown += STEP;
     paint(view);
   }, { passive: true });
-  const off = on(['conversations', 'users', 'session', 'route', 'drafts', 'waiting', 'archive'], () => paint(view));
+  const off = on(['conversations', 'users', 'session', 'route', 'drafts', 'waiting', 'archive', 'slots'], () => paint(view));
   const forget = on('forgotten', () => { search.value = ''; update(); });
   const paintOffer = () => {
     const next = slots.offer?.();
@@ -92,7 +92,7 @@ function paint({ search, list, note, losses, news, shown }) {
   const listed = (c) => !onlyTracked(c) || begun(c) || here === hrefOf(c);
   const items = (wanted ? [...all, ...people].filter(named) : [...people.filter(begun), ...all.filter(listed)]).slice(0, shown);
   const today = new Date(now()).toDateString();
-  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${hasTwin(c.with)}${state.unsent.get(c.in)}${draft(c, here)}`, (c) => (c.id || begun(c) ? conversationRow(c, here) : personRow(c, here)));
+  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${c.last?.report && preview(c.last)}${hasTwin(c.with)}${state.unsent.get(c.in)}${draft(c, here)}`, (c) => (c.id || begun(c) ? conversationRow(c, here) : personRow(c, here)));
   note.hidden = items.length > 0;
   if (!items.length) replace(note, nothing(wanted, search.value));
 }

@@ -6,6 +6,7 @@ import { has, span, t } from '../lib/i18n.mjs';
 import { unmarked } from '../lib/markup.mjs';
 import { isOwn } from '../model.mjs';
 import { lengthOf, minutes } from '../voice/note.mjs';
+import { slots } from './slots.mjs';
 
 const MAX_SOURCE = 1000; // characters of a text from which its summary is made
 
@@ -35,7 +36,7 @@ export function preview(m) {
   if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
   if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.snippet(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);
-  if (m.report) return text.snippet([m.report.form, m.report.summary].filter(Boolean).join(', '), 160);
+  if (m.report) return text.snippet(slots.report?.headline(m.report) ?? [m.report.form, m.report.summary].filter(Boolean).join(', '), 160);
   if (m.step) return has('report.title') ? stepText(m.step) : text.snippet(m.text?.split('\n')[0], 160);
   return text.snippet(unmarked(m.text?.slice(0, MAX_SOURCE) ?? ''), 160);
 }
