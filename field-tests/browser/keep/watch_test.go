@@ -56,7 +56,11 @@ func confirm(s rig.Screen, form, password string) {
 
 func openMore(s rig.Screen, entry string) {
 	s.TB.Helper()
-	s.Must(s.Go("#/more"))
+	screen := "#/devices"
+	if entry == "watch" {
+		screen = "#/more"
+	}
+	s.Must(s.Go(screen))
 	s.Tap("#more-"+entry, "")
 }
 

@@ -310,12 +310,13 @@ func TestACrowd(t *testing.T) {
 	alice, _ := rig.Two(t)
 	s := crowded(alice)
 	s.Fits("map-crowd")
-	if n := rig.Eval[[3]int](s, `[document.querySelectorAll('#map .object-mark').length, document.querySelectorAll('.object-card').length,
-		[...document.querySelectorAll('#map .drawing-line')].reduce((n, e) => n + e.getAttribute('d').split('L').length, 0)]`); n[0] != 300 || n[1] != 50 || n[2] > 13000 {
+	if n := rig.Eval[[3]int](s, `[document.querySelectorAll('#map .object-mark, #map .crowd').length, document.querySelectorAll('.object-card').length,
+		[...document.querySelectorAll('#map .drawing-line')].reduce((n, e) => n + e.getAttribute('d').split('L').length, 0)]`); n[0] > 300 || n[1] != 50 || n[2] > 13000 {
 		t.Errorf("%d marks, %d cards, %d points of lines", n[0], n[1], n[2])
 	}
-	s.Shows(".map-cut", "Too many to draw")
-	const newest = `#map [data-mark="object o1999"] .mark-target`
+	s.Shows("#map .crowd .crowd-count", "")
+	s.Must(s.Wait("a note if not all is drawn", `document.querySelector('.map-cut').textContent.includes('Too many to draw') === (document.querySelectorAll('#map .object-mark, #map .crowd').length === 300)`))
+	const newest = `#map [data-mark$="object o1999"] .mark-target`
 	from, at := middleOf(s, newest), middleOf(s, "#map")
 	s.Must(s.Touch([]browser.Point{at, beside(at, 20, 10), beside(at, 40, 20)}))
 	for _, when := range []string{"true", `!document.querySelector('.map-svg > g[transform]')`} { // while it slides, and drawn anew

@@ -48,7 +48,7 @@ function joinOnce(crowds) {
     if (!family) return true;
     const cell = (/** @type {number} */ dx, /** @type {number} */ dy) => `${family} ${Math.floor(crowd.x / JOIN_PX) + dx} ${Math.floor(crowd.y / JOIN_PX) + dy}`;
     const near = [-1, 0, 1].flatMap((dx) => [-1, 0, 1].flatMap((dy) => cells.get(cell(dx, dy)) ?? []));
-    const host = near.find((other) => distance(other, crowd) < JOIN_PX);
+    const [host] = near.filter((other) => distance(other, crowd) < JOIN_PX).sort((a, b) => distance(a, crowd) - distance(b, crowd)); // not by cell, or panning would regroup them
     if (host) host.members.push(...crowd.members);
     else cells.set(cell(0, 0), [...cells.get(cell(0, 0)) ?? [], crowd]);
     return !host;
