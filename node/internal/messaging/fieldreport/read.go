@@ -3,6 +3,7 @@ package fieldreport
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -117,6 +118,11 @@ func symbolOf(r *wire.Report, m chat.Message) *wire.ReportSymbol {
 func whatWasSeen(r *wire.Report) string {
 	const maxRunes = 40
 	detail := cmp.Or(valueOf(r, "Equipment"), valueOf(r, "Unit"), valueOf(r, "Activity"))
-	label := []rune(cmp.Or(strings.Trim(valueOf(r, "Size")+", "+detail, ", "), r.Form))
+	size, separator := valueOf(r, "Size"), ", "
+	if _, err := strconv.Atoi(size); err == nil {
+		separator = " × "
+	}
+	parts := slices.DeleteFunc([]string{size, detail}, func(s string) bool { return s == "" })
+	label := []rune(cmp.Or(strings.Join(parts, separator), r.Form))
 	return string(label[:min(len(label), maxRunes)])
 }

@@ -9,7 +9,7 @@ import (
 func TestHostileSymbolSaysWhatWasSeen(t *testing.T) {
 	for lines, want := range map[string]string{
 		"1. Size: 2 vehicles\n2. Activity: moving north\n6. Equipment: BTR-80": "2 vehicles, BTR-80",
-		"1. Size: 6\n2. Activity: digging in":                                  "6, digging in",
+		"1. Size: 6\n4. Unit: infantry":                                        "6 × infantry",
 		"1. Size: 6":                                                           "6",
 		"Remarks: none":                                                        "SALUTE",
 	} {

@@ -9,7 +9,9 @@ import * as text from '../lib/text.mjs';
 import { conversationIn } from '../model.mjs';
 import { answerPanel } from '../obligations/answer.mjs';
 import { formatBearing } from '../place/bearing.mjs';
+import { rowOfObject } from '../report/list.mjs';
 import { reportLink } from '../report/onmap.mjs';
+import { stateText, summaryText } from '../report/state.mjs';
 import { roster } from '../roster/list.mjs';
 import { heardMark } from '../roster/words.mjs';
 import { aged, ageNote, nameText } from '../ui/parts.mjs';
@@ -47,6 +49,13 @@ function kindText(thing) {
   return [t(`map.side.${SIDES[side]}`), known && t(`map.role.${ROLES[known]}`)].filter(Boolean).join(', ');
 }
 
+/** Says what an object is. A MEDEVAC says who needs help, and who is coming. @param {Thing} thing */
+function whatText(thing) {
+  const row = thing.alarm && thing.kind !== 'emergency' ? rowOfObject(thing.object) : undefined;
+  if (!row) return thing.object.layer ?? kindText(thing);
+  return h('bdi', row.state === 'taken' ? stateText(row) : summaryText(row));
+}
+
 /** @type {(m: Thing, acts: Acts) => HTMLElement} */
 const navigateButton = (thing, actions) => key('navigate', t('map.nav.start'), () => actions.navigate(thing), { 'data-focus': 'navigate' });
 
@@ -57,7 +66,7 @@ function personLines(thing, selected, actions) {
   const moving = thing.course === undefined ? null : joinWithDots(t('map.course', { course: formatBearing(thing.course, thing, now()) }), l.speed_ms > 0 && `${number(l.speed_ms * 3.6, { maximumFractionDigits: 0 })}\u00a0km/h`);
   const entry = roster.entries.get(thing.message.from.id);
   return [
-    h('p', { class: 'quiet' }, joinWithDots(h('span', { class: 'mgrs' }, toMGRS(thing.lat, thing.lon)), entry?.state === 'silent' && heardMark(entry), moving, Number.isFinite(until) && thing.status !== 'ended' && t('map.until', { time: clock(until) }))),
+    h('p', { class: 'quiet' }, joinWithDots(h('span', { class: 'mgrs' }, toMGRS(thing.lat, thing.lon)), entry?.state === 'silent' && !thing.old && heardMark(entry), moving, Number.isFinite(until) && thing.status !== 'ended' && t('map.until', { time: clock(until) }))),
     l.note ? h('p', { class: 'note', dir: 'auto' }, text.label(l.note, 200)) : null,
     selected ? [
       h('p', { class: 'quiet' }, joinWithDots(formatLatLon(thing.lat, thing.lon), thing.accuracy && t('position.accuracy', { m: number(Math.round(thing.accuracy)) }),
@@ -98,7 +107,7 @@ export function card(thing, own, selected, actions) {
   const age = thing.time && aged(thing.time, (time) => (thing.object?.fix_time ? t('position.fixed', { ago: ago(time) }) : ago(time)));
   return h('li', { class: `card ${thing.object ? 'object-card' : 'place-card'} is-${thing.kind}${thing.alarm ? ` alarm-${thing.alarm}` : ''}${thing.old ? ' old' : ''}${selected ? ' chosen' : ''}` },
     h('button', { type: 'button', class: 'place-row', 'data-focus': 'show', 'aria-pressed': String(selected), onclick: () => actions.show(thing) }, sign,
-      h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, thing.name), ' ', h('span', { class: 'quiet' }, joinWithDots(thing.object && (thing.object.layer ?? kindText(thing)), status, age, source?.may_be_old && ageNote(source)))), ' ', own && !thing.unplaced ? distanceAndBearing(own, thing) : null),
+      h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, thing.name), ' ', h('span', { class: 'quiet' }, joinWithDots(thing.object && whatText(thing), status, age, source?.may_be_old && ageNote(source)))), ' ', own && !thing.unplaced ? distanceAndBearing(own, thing) : null),
     thing.object ? objectLines(thing, selected, actions) : personLines(thing, selected, actions),
     selected && thing.object && !thing.unplaced ? h('div', { class: 'place-keys' }, navigateButton(thing, actions),
       thing.object.layer && thing.kind === 'marker' ? key('pin', t('map.kind.marker'), () => actions.mark(thing), { 'data-focus': 'mark' }) : null) : null);

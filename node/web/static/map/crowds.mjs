@@ -4,11 +4,11 @@
 
 /**
  * @typedef {{x: number, y: number}} Point
- * @typedef {{x: number, y: number, w: number, h: number}} Room a rectangle that a label or control occupies
+ * @typedef {{x: number, y: number, w: number, h: number, weight?: number}} Room a rectangle that a label or control occupies, and how bad it is to cover it
  */
 
-const JOIN_PX = 34; // like signs that are closer form a crowd
-export const APART_PX = 32; // between the centres of two signs
+const JOIN_PX = 44; // like signs that are closer form a crowd
+export const APART_PX = 36; // between the centres of two signs
 const SIGN_RADIUS = APART_PX / 2;
 const MAX_PASSES = 4; // of joining crowds whose centres have come close
 const RINGS = 4; // how far a sign moves at most, in steps of STEP_PX

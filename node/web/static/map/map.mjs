@@ -13,6 +13,7 @@ import { complete } from '../place/grids.mjs';
 import { dismissNews } from '../place/news.mjs';
 import { keepCurrent, locate, own as mine, rescuePlace } from '../place/own.mjs';
 import { loadEverybody } from '../report/everybody.mjs';
+import { rowOfObject } from '../report/list.mjs';
 import { prepareReports } from '../report/words.mjs';
 import { followRoster, placeInRoster, roster, silentCount } from '../roster/list.mjs';
 import { announce, emptyState, errorText, placeModules, screenModules, styles } from '../ui/parts.mjs';
@@ -388,7 +389,7 @@ class Screen {
       this.#more.hidden &&= shown.length === found.length;
       this.#lists[i].hidden = shown.length === 0;
       reconcile(this.#lists[i].lastChild, shown, (/** @type {Thing} */ m) => m.id,
-        (/** @type {Thing} */ m) => JSON.stringify([m.object?.layer ? [m.name, m.lat, m.lon] : m.message ?? m.object, m.old, m.alarm, m.status, m.course, heardState(m), m.id === look.chosen, own?.lat.toFixed(4), own?.lon.toFixed(4), currentLanguage(), bearings, m.type && symbolsLook()]),
+        (/** @type {Thing} */ m) => JSON.stringify([m.object?.layer ? [m.name, m.lat, m.lon] : m.message ?? m.object, m.old, m.alarm, m.alarm && rowOfObject(m.object), m.status, m.course, heardState(m), m.id === look.chosen, own?.lat.toFixed(4), own?.lon.toFixed(4), currentLanguage(), bearings, m.type && symbolsLook()]),
         (/** @type {Thing} */ m) => card(m, own, m.id === look.chosen, this.#cardActions));
     });
     if (this.#scrollToChosen && this.el.isConnected && this.things.places) {

@@ -30,6 +30,8 @@ import { symbolOf } from './symbols.mjs';
 export const MOST_MARKS = 300; // limit for marks, and again for drawings; the list shows all
 const MAX_TOTAL_POINTS = 12000; // across all drawings in view
 const MAX_LABEL = 24; // characters
+const NARROW_PX = 600;
+const ALARM_WEIGHT = 100; // a label that must be shown covers so many other things rather than one alarm
 const LABEL_H = 16;
 const LEGEND_H = 68; // covered by the scale and the north arrow, at the bottom
 const BUTTON_AREA = { w: 72, h: 260 }; // covered by the map's buttons, top right
@@ -72,27 +74,30 @@ const personSign = (person, live) => svg('g', { class: `mark-person ${tone(perso
 
 /**
  * Returns a mark's label: its name and, for people and alarms, its age if that is a minute or more.
- * @param {Thing} m
+ * In a narrow view, the cross alone says MEDEVAC.
+ * @type {(m: Thing, f: Frame) => string}
  */
-function labelOf(m) {
+function labelOf(m, frame) {
   if (m.object?.layer && !m.object.label) return '';
   const seconds = (now() - Date.parse(m.time)) / 1000;
   const aging = m.message || m.kind === 'own' || m.kind === 'emergency' || m.alarm;
   const age = aging && seconds >= 60 ? span(seconds).replace(/[\u2068\u2069]/g, '') : '';
-  return [text.label(m.name, MAX_LABEL), m.alarm === 'taken' ? t('map.taken') : age].filter(Boolean).join('\u200e · ');
+  const name = m.alarm && frame.width < NARROW_PX ? m.name.replace(/^MEDEVAC /, '') : m.name;
+  return [text.label(name, MAX_LABEL), m.alarm === 'taken' ? t('map.taken') : age].filter(Boolean).join('\u200e · ');
 }
 
 /** @param {Thing[]} things */
 function crowdLabel(things) {
   const names = things.map((m) => m.name);
   const common = isHostile(things[0]) ? '' : commonName(names);
-  if (common || !labelOf(things[0])) return text.label(common, MAX_LABEL);
+  const unnamed = things[0].object?.layer && !things[0].object.label;
+  if (common || unnamed) return text.label(common, MAX_LABEL);
   return text.label(names.length === 2 ? names.join(' / ') : `${names[0]}, …`, MAX_LABEL);
 }
 
 /**
  * Places a label on a free side of its mark, or returns null if no side is free. If `force` is
- * true, the label may overlap other labels.
+ * true, it takes the side where it covers least.
  * @type {(f: Frame, m: Thing, words: string, at: Point, gap: number, occupied: Room[], force: boolean) => any}
  */
 function placeLabel(frame, m, words, { x, y }, gap, occupied, force) {
@@ -104,9 +109,10 @@ function placeLabel(frame, m, words, { x, y }, gap, occupied, force) {
   ].map((s) => ({ ...s, w, h: LABEL_H }));
   if (m.outline) sides.reverse();
   const inside = sides.filter((s) => s.x > 2 && s.x + w < frame.width - 2 && s.y > 0 && s.y + s.h < frame.height);
-  const at = inside.find((s) => occupied.every((o) => disjoint(s, o))) ?? (force ? inside[0] : null);
+  const cost = (/** @type {Room} */ side) => occupied.reduce((sum, o) => sum + (disjoint(side, o) ? 0 : o.weight ?? 1), 0);
+  const at = inside.find((s) => occupied.every((o) => disjoint(s, o))) ?? (force ? inside.sort((a, b) => cost(a) - cost(b))[0] : null);
   if (!at) return null; // the list still shows the name
-  occupied.push(at);
+  occupied.push({ ...at, weight: m.alarm ? ALARM_WEIGHT : 1 });
   return svg('text', { class: 'mark-name', x: at.tx, y: at.y - y + 13, 'text-anchor': at.anchor }, words);
 }
 
@@ -131,7 +137,7 @@ function familyOf(m, chosen) {
 }
 
 /** @type {(m: Thing) => number} the radius of a thing's symbol, with its margin */
-const sizeOf = (m) => (m.outline ? 2 : m.kind === 'emergency' || m.alarm === 'open' ? 24 : m.type?.startsWith('a-') ? 21 : m.message || m.alarm ? 17 : 12);
+const sizeOf = (m) => (m.outline ? 2 : m.kind === 'emergency' || m.alarm === 'open' ? 21 : m.type?.startsWith('a-') ? 21 : m.message || m.alarm ? 17 : 12);
 
 /** Draws the line from a sign that has given way to its true place. @param {Sign} sign */
 function leader({ at, place }) {
@@ -150,11 +156,11 @@ function drawMark(frame, sign, chosen, occupied) {
     r > 14 && r < frame.width * 2 ? svg('circle', { class: 'accuracy-ring', r, cx: place.x - at.x, cy: place.y - at.y }) : null,
     leader(sign),
     svg('circle', { class: 'mark-target', r: m.outline ? 14 : 28 }),
-    m.alarm === 'open' && !m.old ? svg('circle', { class: 'mark-call', r: 24 }) : null,
+    m.alarm === 'open' && !m.old ? svg('circle', { class: 'mark-call', r: 21 }) : null,
     m.id === chosen && symbol ? svg('circle', { class: 'mark-ring', r: size + 6 }) : null,
     next ? svg('path', { class: 'mark-course', transform: `rotate(${angleBetween([place.x, place.y], frame.place(next.lat, next.lon))})`, d: `M0 ${-size - 13}l7 12-7-3-7 3z` }) : null,
     svg('g', { class: 'mark-sign' }, symbol),
-    placeLabel(frame, m, labelOf(m), at, size + (m.id === chosen ? 9 : 3), occupied, m.id === chosen || Boolean(m.alarm)));
+    placeLabel(frame, m, labelOf(m, frame), at, size + (m.id === chosen ? 9 : 3), occupied, m.id === chosen || Boolean(m.alarm)));
 }
 
 /** The id of a crowd's mark. @param {Thing[]} things */
@@ -165,11 +171,12 @@ function drawCrowd(frame, sign, occupied) {
   const { things, at } = sign;
   const [first] = things;
   const ofPeople = Boolean(first.message) && !isHostile(first);
+  const rim = things.some((m) => m.old) && svg('circle', { class: 'crowd-rim', r: 19.5 }); // a crowd must not hide that somebody is missing
   const count = svg('g', { class: 'crowd-count', transform: ofPeople ? null : 'translate(13 -14)' },
     svg('circle', { r: ofPeople ? 16 : 10 }), svg('text', { class: 'symbol-text', y: ofPeople ? 5 : 4, 'text-anchor': 'middle' }, number(things.length)));
   return svg('g', { class: `crowd${ofPeople ? ' of-people' : ''}${things.every((m) => m.old) ? ' old' : ''}`, 'data-mark': crowdID(things), transform: translation(at) },
-    leader(sign), svg('circle', { class: 'mark-target', r: 28 }), ofPeople ? svg('circle', { class: 'crowd-rim', r: 20 }) : svg('g', { class: 'mark-sign' }, signOf(first)), count,
-    placeLabel(frame, first, crowdLabel(things), at, 24, occupied, false));
+    leader(sign), svg('circle', { class: 'mark-target', r: 28 }), ofPeople ? rim : svg('g', { class: 'mark-sign' }, signOf(first)), count,
+    placeLabel(frame, first, crowdLabel(things), at, 22, occupied, false));
 }
 
 /**
@@ -179,7 +186,7 @@ function drawCrowd(frame, sign, occupied) {
 function drawEdgeArrow(frame, { things, at }, chosen, occupied) {
   const [m] = things;
   const transform = `rotate(${angleBetween([frame.width / 2, frame.height / 2], frame.place(m.lat, m.lon))})`;
-  const words = things.length > 1 ? `${crowdLabel(things)} (${number(things.length)})` : labelOf(m);
+  const words = things.length > 1 ? `${crowdLabel(things)} (${number(things.length)})` : labelOf(m, frame);
   const person = m.message ? ` mark-person ${tone(m.message.from?.id)}` : '';
   return svg('g', { class: `${classOf(m, chosen)} edge${person}`, 'data-mark': things.length > 1 ? crowdID(things) : m.id, transform: translation(at) },
     svg('circle', { class: 'mark-target', r: 28 }),
@@ -238,7 +245,8 @@ export function marksOf(frame, things, chosen, reserved, controls) {
     sign.at = freePlace(sign.place, taken, m.alarm ? controls : [], frame);
     taken.push(sign.at);
   }
-  const occupied = signs.filter((s) => !s.things[0].outline).map(({ at: { x, y } }) => ({ x: x - 12, y: y - 12, w: 24, h: 24 }));
+  /** @type {Room[]} */
+  const occupied = signs.filter((s) => !s.things[0].outline).map(({ at: { x, y }, things: [m] }) => ({ x: x - 13, y: y - 13, w: 26, h: 26, weight: m.alarm ? ALARM_WEIGHT : 1 }));
   // Also keep labels off the buttons, the scale bar and the grid reference.
   occupied.push(...reserved, ...controls, { x: frame.width - BUTTON_AREA.w, y: 0, ...BUTTON_AREA }, { x: 0, y: frame.height - LEGEND_H, w: 190, h: LEGEND_H }, { x: 0, y: 0, w: 260, h: 42 });
   const draw = (/** @type {Sign} */ sign) => {

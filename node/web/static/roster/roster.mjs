@@ -108,7 +108,7 @@ function nodeMark(node) {
     lost && [', ', h('span', { class: 'roster-out' }, t('roster.node.out'))]);
 }
 
-/** @type {(u: User, time?: string) => HTMLElement | null} */
+/** Shows the age of a position, and leads to it. @type {(u: User, time?: string) => HTMLElement | null} */
 function positionButton(u, time) {
   if (!time) return null;
   const label = t('roster.position', { name: nameText(u) });
