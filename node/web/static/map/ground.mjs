@@ -230,7 +230,7 @@ export class Ground {
     const at = places.map((p) => f.place(p.lat, p.lon));
     const [[x0, x1], [y0, y1]] = [0, 1].map((axis) => [Math.min(...at.map((p) => p[axis])), Math.max(...at.map((p) => p[axis]))]);
     // room for labels and buttons, in pixels
-    const [marginX, marginY] = places[0].widest ? [0, 0] : [Math.min(190, f.width * 0.36), 150];
+    const [marginX, marginY] = places[0].widest ? [0, 0] : [Math.min(190, f.width * 0.43), 150];
     const center = f.ground((x0 + x1) / 2, (y0 + y1) / 2);
     const stretch = f.zoom === undefined ? 1 : Math.cos(center.lat * RAD) / Math.cos(f.center.lat * RAD);
     const scale = trialScale * stretch * Math.max((x1 - x0) / Math.max(60, f.width - marginX), (y1 - y0) / Math.max(60, f.height - marginY));

@@ -184,7 +184,7 @@ function drawCrowd(frame, sign, occupied) {
  * @type {(f: Frame, sign: Sign, chosen: string, occupied: Room[]) => any}
  */
 function drawEdgeArrow(frame, { things, at }, chosen, occupied) {
-  const [m] = things;
+  const m = things.find((thing) => !thing.old) ?? things[0];
   const transform = `rotate(${angleBetween([frame.width / 2, frame.height / 2], frame.place(m.lat, m.lon))})`;
   const words = things.length > 1 ? `${crowdLabel(things)} (${number(things.length)})` : labelOf(m, frame);
   const person = m.message ? ` mark-person ${tone(m.message.from?.id)}` : '';
@@ -239,10 +239,11 @@ export function marksOf(frame, things, chosen, reserved, controls) {
   const signs = all.slice(0, MOST_MARKS);
   /** @type {Point[]} */
   const taken = [];
+  const own = signs.filter((s) => s.things[0].kind === 'own').map((s) => s.place); // it would hide the number of a crowd
   for (const sign of signs) {
     const [m] = sign.things;
     if (m.outline || m.kind === 'own') continue; // the user's own place is never moved, and small
-    sign.at = freePlace(sign.place, taken, m.alarm ? controls : [], frame);
+    sign.at = freePlace(sign.place, sign.things.length > 1 ? [...taken, ...own] : taken, m.alarm ? controls : [], frame);
     taken.push(sign.at);
   }
   /** @type {Room[]} */

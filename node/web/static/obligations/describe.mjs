@@ -7,12 +7,16 @@ import { brief } from '../report/brief.mjs';
 import { headline, stateText } from '../report/state.mjs';
 import { preview } from '../ui/line.mjs';
 import { nameText, precedenceOf } from '../ui/parts.mjs';
+import { isEmergency } from './list.mjs';
 
 /** @typedef {import('./list.mjs').Obligation} Obligation */
 
 const MAX_NAMES = 8;
 
 export const ICONS = { emergency: 'warn', report: 'reports', expired: 'expiry', order: 'chats', unconfirmed: 'expiry', ended: 'shield' };
+
+/** Returns the kind whose colours an obligation has. @param {Obligation} o */
+export const toneOf = (o) => (o.overdue ? 'overdue' : isEmergency(o) ? 'emergency' : o.kind);
 
 /**
  * Returns one line for each group of people, such as "Not read: Ann, Ben".

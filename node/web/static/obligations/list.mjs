@@ -38,8 +38,16 @@ on('forgotten', () => Object.assign(obligations, { all: [], more: 0, loaded: fal
 /** Returns the obligation of an emergency on the map. @param {{id: string, author: string}} object */
 export const ofEmergency = (object) => obligations.all.find((o) => o.emergency?.id === object.id && o.from.id === object.author);
 
-/** Returns what the strip and its dialog show. An own emergency has a bar of its own. */
-export const shown = () => obligations.all.filter((o) => !o.emergency?.mine && !obligations.closed.has(o.id));
+/** Returns what the strip and its dialog show, with the longest open emergency first. An own emergency has a bar of its own. */
+export function shown() {
+  const all = obligations.all.filter((o) => !o.emergency?.mine && !obligations.closed.has(o.id));
+  const waiting = all.filter((o) => isEmergency(o) && o.report?.state !== 'taken');
+  const since = (/** @type {Obligation} */ o) => Date.parse(o.report?.sent ?? o.time);
+  return [...new Set([...waiting.sort((a, b) => since(a) - since(b)), ...all])];
+}
+
+/** Reports whether an obligation is an SOS or a MEDEVAC. @param {Obligation} o */
+export const isEmergency = (o) => o.kind === 'emergency' || (o.kind === 'report' && o.report?.form === 'MEDEVAC');
 
 /** @type {(o: Obligation, action: string, how?: object) => Promise<unknown>} */
 export const post = (o, action, how) => call('POST', `/obligations/${encodeURIComponent(o.id)}/${action}`, how);

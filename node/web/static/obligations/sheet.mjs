@@ -13,7 +13,7 @@ import { rowOfMessage } from '../report/list.mjs';
 import { headline, statePanel } from '../report/state.mjs';
 import { aged, ageNote, button, dialog, mapModules, nameText, precedenceChip, precedenceOf, reasonText } from '../ui/parts.mjs';
 import { answerPanel, attempt, closeDialogs } from './answer.mjs';
-import { describe, excerpt, ICONS, missingLines } from './describe.mjs';
+import { describe, excerpt, ICONS, missingLines, toneOf } from './describe.mjs';
 import { obligations, post, shown } from './list.mjs';
 import { noticeLists } from './notices.mjs';
 
@@ -43,7 +43,7 @@ export function openSheet() {
 function card(o) {
   const { what, who } = describe(o);
   const error = h('p', { class: 'error', role: 'alert' });
-  return h('li', { class: 'open-card', 'data-kind': o.overdue ? 'overdue' : o.kind },
+  return h('li', { class: 'open-card', 'data-kind': toneOf(o) },
     h('p', { class: 'open-title' }, icon(ICONS[o.kind]), h('span', { class: 'strong' }, what), ageNote(o.message ?? o.emergency) ?? aged(o.time)),
     h('p', { class: 'strong' }, h('bdi', who || nameText(o.message?.to ?? o.from)), ' ', o.kind === 'order' ? precedenceChip(precedenceOf(o.message)) : null),
     BODIES[o.kind](o, error), error);

@@ -7,8 +7,8 @@ import { on } from '../model.mjs';
 import { prepareReports } from '../report/words.mjs';
 import { addToBar, noticeBar, post, removeFromBar } from '../ui/notices.mjs';
 import { ageNote, styles } from '../ui/parts.mjs';
-import { describe, ICONS } from './describe.mjs';
-import { follow, obligations, shown } from './list.mjs';
+import { describe, ICONS, toneOf } from './describe.mjs';
+import { follow, isEmergency, obligations, shown } from './list.mjs';
 import { openSheet } from './sheet.mjs';
 import { signalNews } from './signals.mjs';
 
@@ -26,16 +26,6 @@ export const prepare = () => Promise.all([
 /** Identifies an obligation as its alert does. @param {Obligation} o */
 const keyOf = (o) => (o.emergency ? `${o.from.id}/${o.emergency.id}` : o.id);
 
-const isEmergency = (/** @type {Obligation} */ o) => o.kind === 'emergency' || (o.kind === 'report' && o.report?.form === 'MEDEVAC');
-
-/** Returns the obligations, with the emergency or MEDEVAC that has been open longest first. */
-function byUrgency() {
-  const all = shown();
-  const waiting = all.filter((o) => isEmergency(o) && o.report?.state !== 'taken');
-  const since = (/** @type {Obligation} */ o) => Date.parse(o.report?.sent ?? o.time);
-  return [...new Set([...waiting.sort((a, b) => since(a) - since(b)), ...all])];
-}
-
 /** Adds the strip to the top bar. Returns a function that removes it. */
 export function mount() {
   const key = h('button', { type: 'button', id: 'open-show', 'aria-haspopup': 'dialog', onclick: openSheet });
@@ -43,7 +33,7 @@ export function mount() {
   let newsID = '';
   let newsTimer = 0;
   const paint = () => {
-    const all = byUrgency().sort((a, b) => Number(b.id === newsID) - Number(a.id === newsID));
+    const all = shown().sort((a, b) => Number(b.id === newsID) - Number(a.id === newsID));
     const [first] = all;
     // A call's screen is a modal dialog that covers the header.
     const call = first && document.querySelector('dialog[open]:is(.call-screen, .conf-stage)');
@@ -57,7 +47,7 @@ export function mount() {
       return;
     }
     const { what, who, line } = describe(first);
-    strip.dataset.kind = first.overdue ? 'overdue' : isEmergency(first) ? 'emergency' : first.kind;
+    strip.dataset.kind = toneOf(first);
     replace(key, icon(ICONS[first.kind]),
       h('span', { class: 'open-words' }, h('span', h('span', { class: 'strong' }, what), ' ', h('bdi', who)), ' ', ageNote(first.message ?? first.emergency), ' ', h('bdi', { class: 'open-line' }, line)));
   };
