@@ -87,8 +87,8 @@ func (c *company) enlist(box *scenario.Box, s soldier, first bool) {
 		c.Start(box, s.name)
 	} else {
 		var added wire.AddedUser
-		c.Must(c.lead.API.Do(c.Step(), "POST", "/v1/network/users", wire.NewUser{Name: s.name, AdminPassword: scenario.AdminPassword}, &added))
-		c.Must(box.API.Do(c.Step(), "POST", "/v1/invitations/accept", map[string]string{"link": added.Link, "link_password": added.Password, "password": scenario.UserPassword}, nil))
+		c.Must(c.lead.API.Do(c.Step(), "POST", "/v1/network/users", wire.NewUser{Name: s.name, AdminPassword: scenario.AdminPassword, Addrs: []string{c.lead.GossipAddr()}}, &added))
+		c.Must(box.API.Do(c.Step(), "POST", "/v1/invitations/accept", map[string]string{"link": added.Link, "link_password": *added.Password, "password": scenario.UserPassword}, nil))
 	}
 	s.Client = box.Client()
 	_, err := s.Login(c.Step(), s.name, scenario.UserPassword)

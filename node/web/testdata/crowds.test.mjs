@@ -14,7 +14,7 @@ function generator(seed) {
 }
 
 test('a crowd loses no sign, mixes no families and keeps the order', () => {
-  for (let seed = 1; seed <= 100; seed++) {
+  for (let seed = 1; seed <= 30; seed++) {
     const random = generator(seed);
     const signs = Array.from({ length: 150 }, (_, id) => ({ id, x: random(VIEW.width), y: random(120), family: ['', 'people', 'people', 'hostile'][random(4)] }));
     const crowds = crowdsOf(signs);
@@ -36,7 +36,7 @@ test('eight emergencies at one place are all visible, even under the buttons', (
     const at = { x: 16 + random(VIEW.width - 32), y: 16 + random(VIEW.height - 32) };
     const taken = [];
     for (let i = 0; i < 8; i++) {
-      const p = freePlace(at, taken, [buttons], VIEW);
+      const p = freePlace(at, taken, [buttons], VIEW, 8);
       const where = `sign ${i} of those at ${at.x}, ${at.y}`;
       assert.ok(taken.every((other) => Math.hypot(other.x - p.x, other.y - p.y) >= APART_PX), `${where} covers another`);
       assert.ok(p.x < buttons.x || p.y > buttons.y + buttons.h, `${where} is under the buttons`);

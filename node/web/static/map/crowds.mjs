@@ -11,9 +11,8 @@ const JOIN_PX = 44; // like signs that are closer form a crowd
 export const APART_PX = 36; // between the centres of two signs
 const SIGN_RADIUS = APART_PX / 2;
 const MAX_PASSES = 4; // of joining crowds whose centres have come close
-const RINGS = 4; // how far a sign moves at most, in steps of STEP_PX
 const STEP_PX = APART_PX + 4;
-const DIRECTIONS = [[-1, 0], [0, 1], [0, -1], [1, 0], [-0.72, 0.72], [-0.72, -0.72], [0.72, 0.72], [0.72, -0.72]]; // the right is for labels
+const PER_RING = 6; // places on the first ring; each further ring has so many more
 
 /** @type {(a: Point, b: Point) => number} */
 const distance = (a, b) => Math.hypot(a.x - b.x, a.y - b.y);
@@ -59,16 +58,19 @@ function joinOnce(crowds) {
 
 /**
  * Returns the place nearest to `at` where a sign is within the view, and covers neither one of the
- * `taken` places nor a blocked rectangle. If there is none, the sign stays.
- * @type {(at: Point, taken: Point[], blocked: Room[], view: {width: number, height: number}) => Point}
+ * `taken` places nor a blocked rectangle. It prefers the left, since labels prefer the right. If there
+ * is no such place within so many `rings` of signs, the sign stays.
+ * @type {(at: Point, taken: Point[], blocked: Room[], view: {width: number, height: number}, rings: number) => Point}
  */
-export function freePlace(at, taken, blocked, view) {
+export function freePlace(at, taken, blocked, view, rings) {
   const touches = (/** @type {Point} */ p, /** @type {Room} */ r) => p.x > r.x - SIGN_RADIUS && p.x < r.x + r.w + SIGN_RADIUS && p.y > r.y - SIGN_RADIUS && p.y < r.y + r.h + SIGN_RADIUS;
   const isFree = (/** @type {Point} */ p) => taken.every((other) => distance(p, other) >= APART_PX) && !blocked.some((room) => touches(p, room));
   const inView = (/** @type {Point} */ p) => Math.min(p.x, p.y, view.width - p.x, view.height - p.y) >= SIGN_RADIUS;
   if (isFree(at)) return at;
-  for (let ring = 1; ring <= RINGS; ring++) {
-    const found = DIRECTIONS.map(([dx, dy]) => ({ x: at.x + dx * ring * STEP_PX, y: at.y + dy * ring * STEP_PX })).find((p) => inView(p) && isFree(p));
+  for (let ring = 1; ring <= rings; ring++) {
+    const around = Array.from({ length: ring * PER_RING }, (_, i) => (2 * Math.PI * i) / (ring * PER_RING))
+      .map((angle) => ({ x: at.x - Math.cos(angle) * ring * STEP_PX, y: at.y + Math.sin(angle) * ring * STEP_PX }));
+    const found = around.sort((a, b) => a.x - b.x).find((p) => inView(p) && isFree(p));
     if (found) return found;
   }
   return at;

@@ -30,6 +30,7 @@ import { symbolOf } from './symbols.mjs';
 export const MOST_MARKS = 300; // limit for marks, and again for drawings; the list shows all
 const MAX_TOTAL_POINTS = 12000; // across all drawings in view
 const MAX_LABEL = 24; // characters
+const [ALARM_RINGS, OTHER_RINGS] = [8, 2]; // how many signs' widths a sign may move aside
 const NARROW_PX = 600;
 const ALARM_WEIGHT = 100; // a label that must be shown covers so many other things rather than one alarm
 const LABEL_H = 16;
@@ -243,7 +244,7 @@ export function marksOf(frame, things, chosen, reserved, controls) {
   for (const sign of signs) {
     const [m] = sign.things;
     if (m.outline || m.kind === 'own') continue; // the user's own place is never moved, and small
-    sign.at = freePlace(sign.place, sign.things.length > 1 ? [...taken, ...own] : taken, m.alarm ? controls : [], frame);
+    sign.at = freePlace(sign.place, sign.things.length > 1 ? [...taken, ...own] : taken, m.alarm ? controls : [], frame, m.alarm ? ALARM_RINGS : OTHER_RINGS);
     taken.push(sign.at);
   }
   /** @type {Room[]} */
