@@ -45,7 +45,7 @@ const helpWidth = 80
 // overview is the top-level help.
 func overview(root *cobra.Command) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\nUsage: outrider [--dir DIR] [--json] COMMAND, or outrider --version\n\n", root.Long)
+	fmt.Fprintf(&b, "%s\nUsage: outrider [--dir DIR] [--json] COMMAND, or outrider --version\n\n", root.Long)
 	for _, g := range root.Groups() {
 		fmt.Fprintln(&b, g.Title)
 		for _, c := range root.Commands() {
