@@ -38,6 +38,7 @@ func TestHandbookPictures(t *testing.T) {
 	bob.Run("send", patrol, "The ford is passable. Meet at **RV1** at 06:00.")
 
 	desktop := alice.Page(browser.PageOptions{Width: 1100, Height: 700})
+	desktop.Tap("#offer-sheet-later", "")
 	desktop.Must(desktop.OpenChat("Patrol"))
 	desktop.Shows("#messages", "passable")
 	desktop.Shows("#room-open", "")

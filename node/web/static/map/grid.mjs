@@ -3,7 +3,8 @@
 import { svg } from '../lib/dom.mjs';
 import { plane, toMGRS } from '../lib/mgrs.mjs';
 import { between } from '../lib/position.mjs';
-import { number, t } from '../lib/i18n.mjs';
+import { t } from '../lib/i18n.mjs';
+import { metresText } from '../place/metres.mjs';
 
 const SQUARE = 100000;
 const FAR = 1000000; // metres; beyond, a place is drawn by bearing and distance
@@ -87,10 +88,7 @@ function squares(f, west, east, south, north) {
   return out;
 }
 
-/** "850 m", "1.2 km". */
-export function metresText(m) {
-  return m < 1000 ? `${number(Math.round(m))}\u00a0m` : `${number(m / 1000, { maximumFractionDigits: m < 100000 ? 1 : 0 })}\u00a0km`;
-}
+export { metresText };
 
 /** A bar of a round length, and where north is. */
 export function legend(f) {

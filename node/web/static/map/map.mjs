@@ -16,7 +16,8 @@ import { loadEverybody } from '../report/everybody.mjs';
 import { rowOfObject } from '../report/list.mjs';
 import { prepareReports } from '../report/words.mjs';
 import { followRoster, placeInRoster, roster, silentCount } from '../roster/list.mjs';
-import { announce, emptyState, errorText, placeModules, screenModules, styles } from '../ui/parts.mjs';
+import { prepareRoster } from '../roster/words.mjs';
+import { announce, emptyState, errorText, placeModules, styles } from '../ui/parts.mjs';
 import { card } from './cards.mjs';
 import { askToUse, layersDialog, why } from './files.mjs';
 import { chooseKind, objectForm, remove, save } from './form.mjs';
@@ -43,7 +44,7 @@ const PAGE_SIZE = 50; // cards per list at first, and added by each press of Mor
 const MIN_CARDS_FOR_SEARCH = 8;
 
 /** Loads the map's translations and style sheets. */
-export const prepare = () => Promise.all([placeModules(), screenModules(), prepareReports(), addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname),
+export const prepare = () => Promise.all([placeModules(), prepareRoster(), prepareReports(), addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname),
   styles('navigate-styles', new URL('./navigate.css', import.meta.url).pathname)]);
 
 /** @type {Screen | null} */

@@ -2,7 +2,7 @@
 // A report in a few words, for the top bar.
 import { t } from '../lib/i18n.mjs';
 import { between } from '../lib/position.mjs';
-import { metresText } from '../map/grid.mjs';
+import { metresText } from '../place/metres.mjs';
 import { ownPlace } from '../place/own.mjs';
 import { headline } from './state.mjs';
 

@@ -3,6 +3,7 @@
 // appears, so that they are available when the node is unreachable.
 import { addWords } from '../lib/i18n.mjs';
 import { prepareReports } from '../report/words.mjs';
+import { prepareRoster } from '../roster/words.mjs';
 import { styles } from '../ui/parts.mjs';
 
 export { reportsView as reports } from '../report/table.mjs';
@@ -21,4 +22,5 @@ export const prepare = () => Promise.all([
   styles('roster-styles', new URL('../roster/roster.css', import.meta.url).pathname),
   styles('reports-styles', new URL('../report/table.css', import.meta.url).pathname),
   prepareReports(),
+  prepareRoster(),
 ]);
