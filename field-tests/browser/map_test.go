@@ -248,6 +248,7 @@ func TestL01ShareThisDevice(t *testing.T) {
 func TestL01MapIsFetchedWhenOpened(t *testing.T) {
 	t.Parallel()
 	st := in(t, desk, func(*fakeapi.Server) {})
+	st.must(st.Wait("the modules that every page loads", `document.querySelector('#sos') && document.querySelector('#roster-styles')?.sheet`))
 	asked := func() (n int) {
 		for _, r := range st.Requests() {
 			if strings.Contains(r.URL, "/map/") {
