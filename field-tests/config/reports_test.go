@@ -45,6 +45,17 @@ func (p patrol) logIn() {
 	}
 }
 
+func (p patrol) restart(offFor time.Duration, boxes ...*scenario.Box) {
+	for _, b := range boxes {
+		p.Must(b.Stop())
+	}
+	time.Sleep(offFor)
+	for _, b := range boxes {
+		p.Must(b.Up(context.WithoutCancel(p.Step())))
+	}
+	p.logIn()
+}
+
 func (p patrol) run(b *scenario.Box, args ...string) string {
 	p.t.Helper()
 	out, err := b.CLI(p.Step(), "", args...)
@@ -204,9 +215,7 @@ func TestTwoTakeAMedevacInAPartition(t *testing.T) {
 		p.sees("medevac", "done alice", p.boxes()...)
 		p.owes("", "", "")
 
-		p.Must(p.Bravo.Stop())
-		p.Must(p.Bravo.Up(context.WithoutCancel(p.Step())))
-		p.logIn()
+		p.restart(0, p.Bravo)
 		p.sees("medevac", "done alice", p.Bravo)
 	})
 }
@@ -240,10 +249,10 @@ func TestAnSOSIsTakenDoneCancelledOrExpires(t *testing.T) {
 		p.raise(p.Bravo, "46.98,7.44")
 		p.send(p.Bravo, "medevac", "patients=1A")
 		p.owes("emergency report", "emergency unconfirmed", "emergency report")
-		time.Sleep(24*time.Hour + 5*time.Minute)
-		p.Must(p.Charlie.Stop())
-		p.Must(p.Charlie.Up(context.WithoutCancel(p.Step())))
-		p.logIn()
+		p.restart(24*time.Hour-5*time.Minute, p.boxes()...)
+		p.owes("emergency report", "emergency unconfirmed", "emergency report")
+		time.Sleep(8 * time.Minute)
+		p.restart(0, p.Charlie)
 		p.owes("expired expired", "expired expired", "expired expired")
 		p.step(p.Charlie, "reopen", "sos")
 		p.sees("sos", "open", p.boxes()...)
