@@ -107,11 +107,13 @@ func (a *alerts) update(user identity.UserID, u chat.Update) {
 	case u.Item != nil && u.Item.Deleted:
 		delete(in.standing, emergency.ID(u.Item.Item)) // raised again, it is a new alert
 	case m != nil && m.Precedence < bundle.Immediate:
-		if m.Ask || fieldreport.StepTextOf(*m) != nil {
+		isStep := fieldreport.StepTextOf(*m) != nil
+		if m.Ask || isStep {
 			in.read = time.Time{} // an order or a step counts even in a muted chat
 			a.announce()
 		}
-		if m.Out || m.Muted || m.Location != nil && m.Location.Live {
+		othersStep := isStep && m.Quote != nil && !m.Quote.From.Self
+		if m.Out || m.Muted || othersStep || m.Location != nil && m.Location.Live {
 			return
 		}
 		if u.Kind == chat.UpdateMessage && m.Unread {

@@ -1,5 +1,6 @@
 // @ts-check
-// Signals once when an own message becomes overdue, an emergency ends or expires, or an own one is answered.
+// Signals once when an own message becomes overdue, a routine report asks the user, an emergency ends
+// or expires, or an own one is answered.
 import { notify, OBLIGATION_TAG, withdraw } from '../alerts/notify.mjs';
 import { signal } from '../alerts/signal.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -13,7 +14,8 @@ import { obligations, post } from './list.mjs';
 /** Returns a key for each thing about an obligation that deserves a signal. @param {Obligation} o */
 function newsOf(o) {
   if (o.emergency?.mine) return [...(o.answers ?? []).map((a) => `${o.id} ${a.id} ${a.answer}`), ...(o.report?.steps ?? []).filter((s) => s.by.id !== o.from.id).map((s) => `${o.id} ${s.message}`)];
-  return o.overdue || o.kind === 'ended' || o.kind === 'expired' ? [o.id] : [];
+  const asksQuietly = o.kind === 'report' && /^(routine|priority)$/.test(o.report?.precedence ?? ''); // an urgent one has its own alert
+  return o.overdue || asksQuietly || o.kind === 'ended' || o.kind === 'expired' ? [o.id] : [];
 }
 
 /** @param {Obligation} o */
@@ -48,6 +50,6 @@ export function signalNews(onsignal) {
     owed.forEach((o) => post(o, 'alerted', { quiet: true }).catch(() => {})); // then it sounds again after a reload
     [...fresh, ...owed].forEach(onsignal);
     if (owed.length || fresh.some((o) => o.overdue || o.kind === 'expired')) signal('UNCONFIRMED');
-    else if (fresh.length) signal(fresh[0].emergency ? 'MESSAGE' : 'ALL_CLEAR');
+    else if (fresh.length) signal(fresh[0].kind === 'ended' ? 'ALL_CLEAR' : 'MESSAGE');
   });
 }

@@ -57,16 +57,19 @@ export function expectedStep(row) {
   return row.takers?.some((p) => p.id === state.me?.id) && row.next?.includes('done') ? 'done' : undefined;
 }
 
-/** @type {(row: Row, step: StepKind, error: HTMLElement, send?: () => Promise<unknown>) => HTMLElement} */
-export function stepButton(row, step, error, send = () => addStep(row, step)) {
-  const taking = !row.report ? 'coming' : row.takers ? 'join' : step;
-  const el = button(t(`report.do.${step === 'taken' ? taking : step}`), async () => {
+/** @type {(row: Row, step: StepKind, error: HTMLElement, onTake?: () => Promise<unknown>) => HTMLElement} */
+export function stepButton(row, step, error, onTake) {
+  const answersSOS = step === 'taken' && onTake;
+  const send = answersSOS ? onTake : () => addStep(row, step);
+  const joins = step === 'taken' && row.takers;
+  const name = answersSOS ? 'coming' : joins ? 'join' : step;
+  const el = button(t(`report.do.${name}`), async () => {
     if (el.ariaBusy) return;
     el.ariaBusy = 'true';
     replace(error);
     await send().catch((e) => replace(error, errorText(e)));
     el.ariaBusy = null;
-  }, { kind: step === expectedStep(row) ? 'primary' : '', 'data-focus': step === 'taken' && !row.report ? 'coming' : step });
+  }, { kind: step === expectedStep(row) ? 'primary' : '', 'data-focus': name });
   return el;
 }
 
@@ -96,7 +99,7 @@ export function statePanel(current, { onTake, without } = {}) {
     if (shownButtons === wanted) return; // a button that is replaced during a press loses the click
     shownButtons = wanted;
     const focused = buttons.contains(document.activeElement);
-    replace(buttons, row.next?.filter((step) => step !== without).map((step) => stepButton(row, step, error, step === 'taken' ? onTake : undefined)));
+    replace(buttons, row.next?.filter((step) => step !== without).map((step) => stepButton(row, step, error, onTake)));
     if (focused) Object.assign(el, { tabIndex: -1 }).focus({ preventScroll: true }); // not the next button, which a second key press would use
   };
   painters.set(el, paint);

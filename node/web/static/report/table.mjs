@@ -102,6 +102,8 @@ export function reportsView() {
   const states = h('div', { class: 'reports-filter', id: 'reports-states', role: 'group', 'aria-label': t('report.column.state') });
   const forms = h('div', { class: 'reports-filter', id: 'reports-forms', role: 'group', 'aria-label': t('report.column.form') });
   const download = h('a', { class: 'button', id: 'reports-export', download: '', title: t('report.table.export_help'), 'aria-label': t('report.table.export') }, icon('download'), h('span', 'CSV'));
+  const add = reportButton({}, () => {});
+  add.firstChild?.replaceWith(icon('plus'));
   const error = h('p', { class: 'error', role: 'alert' });
   const body = h('tbody', { role: 'rowgroup' });
   // The roles keep it a table for screen readers where the style sheet makes cards of its rows.
@@ -130,7 +132,7 @@ export function reportsView() {
   paint();
   return {
     el: h('section', { class: 'page reports' },
-      h('header', { class: 'pane-head' }, h('h1', t('nav.reports')), h('div', { class: 'search' }, icon('search'), search), reportButton({}, () => {}), download),
+      h('header', { class: 'pane-head' }, h('h1', t('nav.reports')), h('div', { class: 'search' }, icon('search'), search), add, download),
       h('div', { class: 'reports-filters' }, states, forms), error, table, note, older),
     search,
     leave() {
