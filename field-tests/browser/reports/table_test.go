@@ -134,6 +134,7 @@ func TestTableOfReports(t *testing.T) {
 	s.Shows("dialog .report-state", "Open")
 	s.Tap(`dialog [data-focus="chat"]`, "")
 	s.Shows(`.bubble .report-state[data-state="open"]`, "")
+	judge(s, "chat")
 
 	t.Log("the SOS is taken")
 	s.Must(s.Go("#/reports"))
@@ -154,9 +155,9 @@ func TestTableOfReports(t *testing.T) {
 	s.Must(s.Fill("#report-ask", "bo"))
 	s.Tap(".report-people button", "bob")
 	s.Shows("#report-asks", "bob")
+	rig.Eval[bool](s, `document.getElementById('report-asks').scrollIntoView(), true`)
 	judge(s, "ask")
 	s.Tap("#report-send", "")
-	s.Shows(".bubble .report-state", "Open, for bob")
+	s.Shows("#reports-table .report-state", "Open, for bob")
 	bob.Until("OPEN for bob", "obligation", "list")
-	judge(s, "chat")
 }

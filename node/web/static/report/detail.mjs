@@ -1,5 +1,6 @@
 // @ts-check
 // The dialog that shows one report or SOS with its state and its steps.
+import { markOpened, pending } from '../alerts/pending.mjs';
 import { call } from '../lib/api.mjs';
 import { messageLink } from '../lib/conversation.mjs';
 import { h, replace } from '../lib/dom.mjs';
@@ -10,7 +11,7 @@ import { answerPanel, closeDialogs } from '../obligations/answer.mjs';
 import { aged, button, dialog, name, nameText, precedenceChip, precedenceOf } from '../ui/parts.mjs';
 import { withMap } from '../ui/readplace.mjs';
 import { aloudButton, mapButton, reportLines } from './card.mjs';
-import { rowOfMessage } from './list.mjs';
+import { rowOfAlert, rowOfMessage } from './list.mjs';
 import { stateIcon, statePanel } from './state.mjs';
 import { prepareReports } from './words.mjs';
 
@@ -21,6 +22,7 @@ export async function openReport(id) {
   await prepareReports();
   const first = rowOfMessage(id);
   if (!first) return;
+  pending().filter((alert) => rowOfAlert(alert) === first).forEach(markOpened);
   const sheet = dialog(t('report.of', { form: text.label(first.form, 24), name: nameText(first.from) }), { cls: 'report-dialog report-detail', onclose: () => stop() });
   const content = h('div', { class: 'report' });
   const steps = h('ol', { class: 'report-steps', 'aria-label': t('report.steps') });

@@ -3,7 +3,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { now, t } from '../lib/i18n.mjs';
 import { toMGRS } from '../lib/position.mjs';
-import { changed, conversationIn, draftFor, forbidden, on } from '../model.mjs';
+import { changed, conversationIn, draftFor, forbidden, on, state } from '../model.mjs';
 import { keepCurrent, locate, refreshReceiver, rescuePlace } from '../place/own.mjs';
 import { keepModules } from '../ui/keeping.mjs';
 import { button, choice, dialog, errorText, PRECEDENCES } from '../ui/parts.mjs';
@@ -20,7 +20,7 @@ import { term } from './words.mjs';
  * @typedef {import('./text.mjs').Answers} Answers
  * @typedef {object} Origin Where a form was opened.
  * @property {string} [to] the chat
- * @property {() => void} [onsent]
+ * @property {() => void} [onsent] shows the report where the form was opened
  * @property {{lat: number, lon: number}} [centre] of the map
  * @property {{id: string, answers: Answers}} [original] the report that this one corrects
  * @typedef {Origin & {callsign: string, everybody: string}} Context
@@ -192,7 +192,8 @@ export class ReportForm {
     const chat = conversationIn(this.#to);
     if (!chat && !this.#context.to) return;
     this.#sheet.close();
-    if (this.#context.to) this.#context.onsent?.();
+    const seenHere = this.#context.to || (this.#context.onsent && state.connection !== 'down'); // only a chat shows the outbox
+    if (seenHere) this.#context.onsent?.();
     else location.hash = `#/chats/c/${encodeURIComponent(String(chat?.id))}`;
   }
 }

@@ -73,8 +73,11 @@ export function rowOfObject({ id, kind, author }) {
   return byID.get(id.replace('OUTRIDER.report.', '')) ?? reports.all.find((row) => row.report && row.object === id && row.state !== 'replaced');
 }
 
-/** Reports whether an alert is about something that needs no more attention. @param {{message?: {id: string}, thing?: any}} alert */
-export const isQuiet = ({ message, thing }) => Boolean((thing ? rowOfObject(thing) : rowOfMessage(message?.id ?? ''))?.quiet);
+/** @param {{message?: {id: string}, thing?: any}} alert */
+export const rowOfAlert = ({ message, thing }) => (thing ? rowOfObject(thing) : rowOfMessage(message?.id ?? ''));
+
+/** Reports whether an alert is about something that needs no more attention. @param {Parameters<typeof rowOfAlert>[0]} alert */
+export const isQuiet = (alert) => Boolean(rowOfAlert(alert)?.quiet);
 
 /** Sends a step, and shows its result. @type {(row: Row, step: StepKind) => Promise<void>} */
 export async function addStep(row, step) {

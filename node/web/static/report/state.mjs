@@ -63,11 +63,11 @@ export function stepButton(row, step, error, onTake) {
   const send = answersSOS ? onTake : () => addStep(row, step);
   const joins = step === 'taken' && row.takers;
   const name = answersSOS ? 'coming' : joins ? 'join' : step;
-  const el = button(t(`report.do.${name}`), async () => {
-    if (el.ariaBusy) return;
+  const el = button(t(`report.do.${name}`), async (/** @type {MouseEvent} */ e) => {
+    if (el.ariaBusy || e.detail > 1) return; // the second tap of two would hit the button that has taken this one's place
     el.ariaBusy = 'true';
     replace(error);
-    await send().catch((e) => replace(error, errorText(e)));
+    await send().catch((failure) => replace(error, errorText(failure)));
     el.ariaBusy = null;
   }, { kind: step === expectedStep(row) ? 'primary' : '', 'data-focus': name });
   return el;

@@ -21,7 +21,8 @@ const COLUMNS = ['form', 'from', 'what', 'location', 'age', 'state', 'action'];
 
 /** It stays while the user looks at the map or a chat. */
 const filter = { state: 'all', form: '', words: '' };
-on('forgotten', () => Object.assign(filter, { state: 'all', form: '', words: '' }));
+const clearFilter = () => Object.assign(filter, { state: 'all', form: '', words: '' });
+on('forgotten', clearFilter);
 
 /** @type {(row: Row, state: string) => boolean} */
 const hasState = (row, state) => state === 'all' || STATE_FILTERS[state].includes(row.state);
@@ -102,7 +103,12 @@ export function reportsView() {
   const states = h('div', { class: 'reports-filter', id: 'reports-states', role: 'group', 'aria-label': t('report.column.state') });
   const forms = h('div', { class: 'reports-filter', id: 'reports-forms', role: 'group', 'aria-label': t('report.column.form') });
   const download = h('a', { class: 'button', id: 'reports-export', download: '', title: t('report.table.export_help'), 'aria-label': t('report.table.export') }, icon('download'), h('span', 'CSV'));
-  const add = reportButton({}, () => {});
+  const onsent = () => {
+    clearFilter();
+    search.value = '';
+    paint();
+  };
+  const add = reportButton({ onsent }, () => {});
   add.firstChild?.replaceWith(icon('plus'));
   const error = h('p', { class: 'error', role: 'alert' });
   const body = h('tbody', { role: 'rowgroup' });
