@@ -209,7 +209,9 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 		return nil, err
 	}
 	r.SetAge(age)
-	r.Read = !r.Out && r.Live() && !r.Urgent() // a position share is watched on the map, and is no unread message
+	if !r.Out && r.Live() && !r.Urgent() {
+		r.Read = true // a position share is watched on the map, and is no unread message
+	}
 	if ic.Cfg.Agent.Unaged(ev.ID) {
 		r.Run = ic.naps.Began() - 1 // its time began before this run
 		r.Transit.Unaged = !ic.Cfg.Clock.Trusted()
