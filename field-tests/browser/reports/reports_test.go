@@ -119,7 +119,7 @@ func (q squad) saluteFromTheChat() {
 	judge(s, "salute")
 	s.Tap("#report-send", "")
 	s.Shows(".bubble.immediate .report", "6 <b>")
-	q.reader.Shows(`.object-card:has([data-code^="SHG"])`, "SALUTE alice")
+	q.reader.Shows(`.object-card:has([data-code^="SHG"])`, "6 <b>")
 
 	s.Tap(`.bubble.immediate [data-focus="correct"]`, "")
 	s.Tap("#report-own", "")
