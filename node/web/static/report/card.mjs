@@ -23,9 +23,9 @@ export function reportCard(m) {
   return h('div', { class: 'report' },
     h('p', { class: 'report-title' }, reportIcon(form), h('bdi', form)),
     reportLines(m.report),
+    statePanel(() => rowOfMessage(m.id) ?? repeatedRow(m)),
     h('div', { class: 'report-actions' }, aloudButton(m), mapButton(m),
-      m.outgoing && !m.report.marker && !m.burn_s && button(t('report.correct'), () => correct(m), { 'data-focus': 'correct' })),
-    statePanel(() => rowOfMessage(m.id) ?? repeatedRow(m)));
+      m.outgoing && !m.report.marker && !m.burn_s && button(t('report.correct'), () => correct(m), { 'data-focus': 'correct' })));
 }
 
 /** Returns the row of the report that a message repeats. @param {any} m */
