@@ -11,6 +11,7 @@ import (
 	"outrider/atak/object"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/position"
 )
 
@@ -125,4 +126,13 @@ func whatWasSeen(r *wire.Report) string {
 	parts := slices.DeleteFunc([]string{size, detail}, func(s string) bool { return s == "" })
 	label := []rune(cmp.Or(strings.Join(parts, separator), r.Form))
 	return string(label[:min(len(label), maxRunes)])
+}
+
+// StepTextOf returns what a message says if it is a step, and otherwise nil.
+func StepTextOf(m chat.Message) *wire.StepText {
+	s, ok := reportstep.Parse(m.Text)
+	if !ok {
+		return nil
+	}
+	return &wire.StepText{Step: s.Kind, Form: s.Form, From: s.From}
 }

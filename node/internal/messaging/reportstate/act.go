@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/internal/messaging/fieldreport"
 )
@@ -27,7 +28,7 @@ func (e *Entry) check(kind string, user identity.UserID) error {
 		return nil
 	case kind == Cancelled && !e.Mine:
 		return refuse("only its sender can cancel it")
-	case kind == Taken && includes(e.Takers, user.String()), kind != Taken && kind == e.State, kind == fieldreport.Reopened && e.State == Open:
+	case kind == Taken && includes(e.Takers, user.String()), kind != Taken && kind == e.State, kind == reportstep.Reopened && e.State == Open:
 		return errAlreadySo
 	case e.ReadOnly:
 		return refuse("you may not write in its room")
@@ -53,7 +54,7 @@ func (e *Entry) add(ctx context.Context, user fieldreport.Sender, kind, once str
 	// PRIORITY overtakes chatter, but nobody has to tap an alert for it. Relayed keeps the text off a
 	// room's unencrypted bridge, like its report.
 	d := chat.Draft{To: e.in, ReplyTo: e.Message.ID, Precedence: bundle.Priority, Relayed: true, Request: kind + " " + e.ID}
-	if kind == fieldreport.Reopened {
+	if kind == reportstep.Reopened {
 		d.Precedence = max(d.Precedence, e.Message.Precedence)
 	}
 	send := func() error {
@@ -73,13 +74,13 @@ func (e *Entry) add(ctx context.Context, user fieldreport.Sender, kind, once str
 		}
 		return nil
 	}
-	if kind == fieldreport.Reopened {
+	if kind == reportstep.Reopened {
 		d.Precedence = bundle.Flash
 	}
 	var failures []error
 	for _, p := range e.copies {
 		d.To = p.In
-		s.Emergency, s.Version = e.ID[:fieldreport.EmergencyIDLen], p.Version
+		s.Emergency, s.Version = e.ID[:reportstep.EmergencyIDLen], p.Version
 		failures = append(failures, send())
 	}
 	if slices.Contains(failures, nil) {
@@ -111,7 +112,7 @@ func (s Service) ReopenOwn(ctx context.Context, c httpd.Caller, key string) erro
 	}
 	for _, e := range t.Entries {
 		if e.Mine && e.active() && e.Object == key && e.State == Done {
-			return e.add(ctx, c.Session, fieldreport.Reopened, "")
+			return e.add(ctx, c.Session, reportstep.Reopened, "")
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/items"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/messaging/fieldreport"
 )
 
@@ -117,7 +118,7 @@ func (e *Entry) nextSteps(user string) (next []string) {
 		next = append(next, Done)
 	}
 	if e.State != Open {
-		next = append(next, fieldreport.Reopened)
+		next = append(next, reportstep.Reopened)
 	}
 	if e.Mine && (unfinished || e.active()) {
 		next = append(next, Cancelled)

@@ -6,15 +6,15 @@ import (
 	"strings"
 
 	"outrider/node/chat"
-	"outrider/node/internal/messaging/fieldreport"
+	"outrider/node/internal/base/reportstep"
 )
 
 // The values of wire.ReportRow.State.
 const (
 	Open      = "open"
-	Taken     = fieldreport.Taken
-	Done      = fieldreport.Done
-	Cancelled = fieldreport.Cancelled
+	Taken     = reportstep.Taken
+	Done      = reportstep.Done
+	Cancelled = reportstep.Cancelled
 	Expired   = "expired"  // nobody took it in time
 	Replaced  = "replaced" // by a later report about the same CASEVAC marker
 	Info      = "info"     // it asks nobody
@@ -24,9 +24,9 @@ const (
 // replaced at a node that lacks a step in between, or if that step is recalled.
 const maxRepeated = 8
 
-// A step is a fieldreport.Step with the text that carries it.
+// A step is a reportstep.Step with the text that carries it.
 type step struct {
-	fieldreport.Step
+	reportstep.Step
 	chat.Message
 }
 
@@ -62,7 +62,7 @@ func (l log) only(kind string) log {
 func (l log) state() (string, log) {
 	standing, _ := l.split()
 	candidates := []string{Done, Cancelled, Taken}
-	reopenings := standing.only(fieldreport.Reopened)
+	reopenings := standing.only(reportstep.Reopened)
 	if len(reopenings) > 0 {
 		candidates = []string{Taken}
 	}
@@ -75,14 +75,14 @@ func (l log) state() (string, log) {
 }
 
 // next returns a new step that replaces all in the log, except that a taker joins the current ones.
-func (l log) next(kind string) fieldreport.Step {
+func (l log) next(kind string) reportstep.Step {
 	standing, replaced := l.split()
 	if state, _ := l.state(); kind == Taken && state == Taken {
 		standing = slices.DeleteFunc(standing, func(s step) bool { return s.Kind == Taken })
 	}
-	s := fieldreport.Step{Kind: kind, ID: l.unusedID()}
+	s := reportstep.Step{Kind: kind, ID: l.unusedID()}
 	for _, old := range slices.Concat(standing, replaced[max(0, len(replaced)-maxRepeated):]) {
-		if len(s.After) < fieldreport.MaxAfter && !slices.Contains(s.After, old.Step.ID) {
+		if len(s.After) < reportstep.MaxAfter && !slices.Contains(s.After, old.Step.ID) {
 			s.After = append(s.After, old.Step.ID)
 		}
 	}
@@ -91,7 +91,7 @@ func (l log) next(kind string) fieldreport.Step {
 
 func (l log) unusedID() string {
 	for {
-		id := strings.ToLower(rand.Text()[:fieldreport.StepIDLen])
+		id := strings.ToLower(rand.Text()[:reportstep.IDLen])
 		if !slices.ContainsFunc(l, func(s step) bool { return s.Step.ID == id || slices.Contains(s.After, id) }) {
 			return id
 		}

@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/messaging/fieldreport"
 )
 
@@ -87,7 +88,7 @@ func (u *unit) act(t *testing.T, n int) {
 	u.has[n][len(u.steps)-1] = true
 
 	want := kind
-	if kind == fieldreport.Reopened {
+	if kind == reportstep.Reopened {
 		want = Open
 	}
 	after := entryAt(n, start, u.textsOf(n)...)
@@ -107,7 +108,7 @@ func (u *unit) wanted() string {
 			by[u.kinds[i]] = append(by[u.kinds[i]], m.From)
 		}
 	}
-	if by[fieldreport.Reopened] != nil {
+	if by[reportstep.Reopened] != nil {
 		by[Done], by[Cancelled] = nil, nil
 	}
 	for _, kind := range []string{Done, Cancelled, Taken} {
@@ -188,7 +189,7 @@ func TestStepsThatDoNotCount(t *testing.T) {
 
 func TestAMissingStepRevivesNoEarlierOne(t *testing.T) {
 	texts := []chat.Message{request()}
-	for _, kind := range []string{Done, fieldreport.Reopened, Taken} {
+	for _, kind := range []string{Done, reportstep.Reopened, Taken} {
 		texts = append(texts, stepBy(1, kind, texts...))
 	}
 	if got, want := entryAt(2, start, slices.Delete(texts, 2, 3)...).outcome(), "taken user1"; got != want {
@@ -199,7 +200,7 @@ func TestAMissingStepRevivesNoEarlierOne(t *testing.T) {
 func TestAReportWaitsADayFromItsArrivalOrReopening(t *testing.T) {
 	report, late := request(), request()
 	late.Received = start.Add(3 * OpenFor)
-	reopened, taken := stepBy(1, fieldreport.Reopened, report), stepBy(1, Taken, report)
+	reopened, taken := stepBy(1, reportstep.Reopened, report), stepBy(1, Taken, report)
 	reopened.Sent = start.Add(OpenFor)
 	for _, c := range []struct {
 		name  string

@@ -11,8 +11,8 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/search"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/httpapi/httpd"
-	"outrider/node/internal/messaging/fieldreport"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 
 var (
 	states    = []string{Open, Taken, Done, Cancelled, Expired, Replaced, Info}
-	stepKinds = []string{Taken, Done, fieldreport.Reopened, Cancelled}
+	stepKinds = []string{Taken, Done, reportstep.Reopened, Cancelled}
 )
 
 // Routes returns the endpoints of this package.

@@ -1,7 +1,7 @@
 // Package reportstate tells who is asked by each report and SOS, and whether it is open, taken or
 // done. Start with [Service].
 //
-// It stores nothing. The state is derived from the texts in the user's history ([fieldreport.Step]),
+// It stores nothing. The state is derived from the texts in the user's history ([reportstep.Step]),
 // so all users who have the same texts see the same state, in whatever order those arrived.
 package reportstate
 
@@ -16,6 +16,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/internal/messaging/fieldreport"
 )
@@ -85,7 +86,7 @@ func collect(emergencies []*Entry, texts []chat.Message, view func(chat.Message)
 	}
 	t.addReports(texts, view)
 	for _, m := range texts {
-		parsed, ok := fieldreport.ParseStep(m.Text)
+		parsed, ok := reportstep.Parse(m.Text)
 		if !ok || m.State == chat.StateFailed || m.Reason.Code == "unverified" {
 			continue
 		}

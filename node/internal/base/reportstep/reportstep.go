@@ -1,13 +1,12 @@
-package fieldreport
+// Package reportstep is the format of the texts that take, finish, reopen or cancel a report or an SOS.
+// Start with [Step].
+package reportstep
 
 import (
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
-
-	"outrider/node/api/wire"
-	"outrider/node/chat"
 )
 
 // The kinds of Step.
@@ -20,7 +19,7 @@ const (
 
 // Sizes of the parts of a step's text.
 const (
-	StepIDLen      = 4   // characters of base32
+	IDLen          = 4   // characters of base32
 	EmergencyIDLen = 8   // characters of emergency.ID
 	MaxAfter       = 100 // ids in Step.After
 )
@@ -49,7 +48,7 @@ var stepText = regexp.MustCompile(`^(TAKEN|DONE|REOPENED|CANCELLED): ([\pL\pN][\
 
 // Text returns the text of a step for a report that was sent at the given time.
 func (s Step) Text(sent time.Time) string {
-	text := strings.ToUpper(s.Kind) + ": " + s.Form + " from " + oneLine(s.From) + sent.UTC().Format(", 021504Z") + "\nStep " + s.ID
+	text := strings.ToUpper(s.Kind) + ": " + s.Form + " from " + strings.Join(strings.Fields(s.From), " ") + sent.UTC().Format(", 021504Z") + "\nStep " + s.ID
 	if s.Emergency != "" {
 		text += " of " + s.Emergency + "." + strconv.FormatUint(s.Version, 36)
 	}
@@ -59,21 +58,12 @@ func (s Step) Text(sent time.Time) string {
 	return text
 }
 
-// ParseStep returns false if a text is no step.
-func ParseStep(text string) (Step, bool) {
+// Parse returns false if a text is no step.
+func Parse(text string) (Step, bool) {
 	m := stepText.FindStringSubmatch(text)
 	if m == nil {
 		return Step{}, false
 	}
 	version, _ := strconv.ParseUint(m[6], 36, 64) // 0 for a report; 12 digits fit
 	return Step{Kind: strings.ToLower(m[1]), Form: m[2], From: m[3], ID: m[4], Emergency: m[5], Version: version, After: strings.Fields(m[7])}, true
-}
-
-// StepTextOf returns what a message says if it is a step, and otherwise nil.
-func StepTextOf(m chat.Message) *wire.StepText {
-	s, ok := ParseStep(m.Text)
-	if !ok {
-		return nil
-	}
-	return &wire.StepText{Step: s.Kind, Form: s.Form, From: s.From}
 }

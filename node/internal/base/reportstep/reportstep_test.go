@@ -1,13 +1,13 @@
-package fieldreport
+package reportstep
 
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"testing"
-
-	"outrider/node/chat"
+	"time"
 )
+
+var sent = time.Date(2026, 3, 4, 15, 30, 0, 0, time.UTC)
 
 // The text of a step is a wire format.
 var stepTexts = map[string]Step{
@@ -20,7 +20,7 @@ func TestStepTexts(t *testing.T) {
 		if got := step.Text(sent); got != text {
 			t.Errorf("text = %q, want %q", got, text)
 		}
-		if got, _ := ParseStep(text); fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", step) {
+		if got, _ := Parse(text); fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", step) {
 			t.Errorf("%q reads as %+v, want %+v", text, got, step)
 		}
 	}
@@ -31,29 +31,14 @@ func FuzzStep(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		step, ok := ParseStep(text)
+		step, ok := Parse(text)
 		if !ok {
 			return
 		}
-		again, _ := ParseStep(step.Text(sent))
+		again, _ := Parse(step.Text(sent))
 		again.Form, again.From = step.Form, step.From // only people read them
 		if !reflect.DeepEqual(again, step) {
 			t.Errorf("written again, %q reads as %+v, want %+v", text, again, step)
 		}
 	})
-}
-
-func TestNamedMatchesWholeNames(t *testing.T) {
-	people := []chat.Person{{Name: "Blue-1"}, {Name: "Blue-10"}, {Name: "Haas, Anna"}, {Name: "Medic"}, {}}
-	for list, want := range map[string][]string{
-		"blue-10,MEDIC": {"Blue-10", "Medic"}, "Medic , Haas, Anna": {"Haas, Anna", "Medic"}, "Blue": nil, "the Medic": nil, "": nil, ",": nil,
-	} {
-		var got []string
-		for _, p := range Named(list, people) {
-			got = append(got, p.Name)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%q names %q, want %q", list, got, want)
-		}
-	}
 }
