@@ -91,6 +91,30 @@ func (c company) gridOf(n int) string {
 	return grid
 }
 
+func TestOnlyStepsThatCountAreDrawnAndEditsAlert(t *testing.T) {
+	alice, bob := rig.Two(t)
+	s := bob.Phone()
+	var report wire.Message
+	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/reports", wire.NewReport{
+		Draft: wire.Draft{To: "bob"}, Form: "MEDEVAC", Fields: map[string]string{"location": "48.14,11.58", "patients": "1A"},
+	}, &report))
+	s.Shows("#alert-open", "MEDEVAC")
+	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/reports/"+report.ID+"/steps", wire.NewReportStep{Step: "done"}, new(any)))
+	s.Lacks("#alert-open", "")
+	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/messages/"+report.ID+"/edit", wire.NewWords{Text: report.Words() + "\nthree more"}, new(any)))
+	s.Tap("#alert-open", "")
+	s.Shows(".report-said", "MEDEVAC from alice")
+
+	alice.Run("send", "bob", "CANCELLED: MEDEVAC from alice, 041530Z\nStep aaaa")
+	s.Shows(".bubble .text", "Step aaaa")
+	s.Lacks(`.report-said[data-state="cancelled"]`, "")
+
+	t.Log("a routine report that asks for an acknowledgement, as those of release 4 do, can get it")
+	alice.Run("send", "--ask-ack", "bob", "SITREP REPORT\nLocation: depot\nTime: 041530Z MAR 26")
+	s.Tap(`.bubble:has(.report) [data-focus="ack"]`, "")
+	s.Shows(".bubble:has(.report) .acks.done", "")
+}
+
 // TestTableOfReports has 96 people and 50 reports with PAGE_PICTURES, and otherwise 6 and 15.
 func TestTableOfReports(t *testing.T) {
 	people, active, reports := 4, 4, 15

@@ -212,6 +212,9 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 	if !r.Out && r.Live() && !r.Urgent() {
 		r.Read = true // a position share is watched on the map, and is no unread message
 	}
+	if !r.Out && !r.Urgent() && ic.isStepForOthers(r) {
+		r.Read = true // its report shows the new state
+	}
 	if ic.Cfg.Agent.Unaged(ev.ID) {
 		r.Run = ic.naps.Began() - 1 // its time began before this run
 		r.Transit.Unaged = !ic.Cfg.Clock.Trusted()
@@ -220,6 +223,19 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 		fileTAKPosition(ic.Cfg, r)
 	}
 	return r, nil
+}
+
+// isStepForOthers reports whether r is a step of somebody else's report or SOS.
+func (ic *incoming) isStepForOthers(r *history.Record) bool {
+	s, ok := r.Step()
+	if !ok {
+		return false
+	}
+	if s.Emergency != "" {
+		return s.From != epochs.NameOf(ic.Cfg.Roster, ic.User)
+	}
+	author, known := ic.Cfg.Roster.Device(r.Talk.Reply.Device)
+	return known && author.User != ic.User
 }
 
 // replaceLive makes room for a live position: the sender's earlier one goes.

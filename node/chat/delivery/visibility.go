@@ -45,10 +45,16 @@ func (vi *visibility) Ending(r *history.Record) ending {
 		return endsBurned
 	case r.Out && !r.Synced && !r.Gone && !r.AllGot() && !r.Unreceipted():
 		return endsUndelivered
-	case r.Unread() && vi.rules.Withheld(r) == "" && !vi.rules.readUntold(r):
+	case r.Unread() && vi.rules.Withheld(r) == "" && !vi.rules.readUntold(r) && !isOwnQuietStep(r):
 		return endsUnread
 	}
 	return endsWhole
+}
+
+// isOwnQuietStep reports whether r is a sent step that most recipients store as read, without a receipt.
+func isOwnQuietStep(r *history.Record) bool {
+	_, isStep := r.Step()
+	return isStep && r.Out && !r.Urgent()
 }
 
 // Lapsed tells whether the time of a message was over before it was read. What

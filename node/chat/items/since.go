@@ -32,6 +32,7 @@ func firstVersion(r *history.Record) uint64 {
 type Personal struct {
 	chat.Item
 	First  uint64 // like Since, but also set once the item has ended
+	Stated bool   // First comes from the author. Otherwise it may belong to an earlier item under the same key
 	Lapsed bool   // an emergency that expired, at Expires, before its author ended it
 }
 
@@ -43,7 +44,7 @@ func (sh *Shelf) Personals(space, key string) (out []Personal, err error) {
 		if !r.Item.Personal || sh.expired(r) && !lapsed || sh.rows.Hidden(r.To()) {
 			continue
 		}
-		p := Personal{Item: sh.View(r), First: firstVersion(r), Lapsed: lapsed}
+		p := Personal{Item: sh.View(r), First: firstVersion(r), Stated: r.Item.Span > 0, Lapsed: lapsed}
 		if lapsed {
 			p.Expires = p.Changed.Add(time.Duration(r.TTL) * time.Second)
 		}

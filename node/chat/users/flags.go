@@ -69,6 +69,9 @@ func (fl *flags) Delete(ctx context.Context, id chat.MessageID) error {
 		if fl.messages.underway(r) {
 			return notNow("it has not reached all its readers: recall it, or delete it when it has")
 		}
+		if fl.views.index.open.reports.keepsOpen(r) {
+			return notNow("it reopens a report: delete the steps before it first")
+		}
 		err := fl.marks.Set(ctx, content.Mark{Kind: content.MarkDelete, In: r.To(), Of: new(r.Name()), Value: 1})
 		if err != nil || fl.hist.Closed() {
 			return err

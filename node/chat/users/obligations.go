@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
@@ -17,11 +18,13 @@ import (
 )
 
 // An OpenMessage is a received order that the user has not acknowledged, or an urgent message
-// from this device that a recipient has not confirmed.
+// from this device that a recipient has not confirmed or that may be a report.
 type OpenMessage struct {
 	chat.Message
 	Missing []Unconfirmed // for a sent message, sorted by name
 	Alerted bool          // a client has alerted the user to Missing
+	// AlertedAt is when a client last did so.
+	AlertedAt time.Time
 }
 
 // Unconfirmed names a recipient who has not confirmed a message.
@@ -66,12 +69,17 @@ func (ob *obligations) collect(id chat.MessageID, found map[content.MessageName]
 	if r == nil || err != nil {
 		return err
 	}
-	m := OpenMessage{Message: ob.views.view(r), Alerted: r.CurrentReminder().Alerted}
+	reminder := r.CurrentReminder()
+	m := OpenMessage{Message: ob.views.view(r), Alerted: reminder.Alerted}
+	if m.Alerted {
+		m.AlertedAt = clockBase(ob.Cfg.Clock).Add(time.Duration(reminder.AlertedAt) * time.Millisecond)
+	}
 	name := r.Name()
 	var open bool
 	if r.Out {
 		m.Missing = ob.missing(m.Message)
-		open = len(m.Missing) > 0 && mayBeOpen(r) && !ob.repeatsUrgent(r)
+		waits := len(m.Missing) > 0 || mayBeReport(r) // a report waits for a taker
+		open = waits && mayBeOpen(r) && !ob.repeatsUrgent(r)
 	} else {
 		name = talk.Asked(r)
 		open = len(m.Answers) > 0 && m.Answers[0].At.IsZero() && m.State != chat.StateExpired
@@ -164,7 +172,10 @@ func unconfirmedReason(m chat.Message, reader chat.Reader, readReceipts bool) st
 
 // NoteAlerted records that the user was alerted to an unconfirmed message.
 func (ob *obligations) NoteAlerted(ctx context.Context, id chat.MessageID) error {
-	return ob.changeReminder(ctx, id, func(rem *history.Reminder) { rem.Alerted = true })
+	return ob.changeReminder(ctx, id, func(rem *history.Reminder) {
+		rem.Alerted = true
+		rem.AlertedAt = ob.Cfg.Clock.Elapsed().Milliseconds()
+	})
 }
 
 // DismissUnconfirmed takes an own urgent message out of OpenMessages until it is edited. Its

@@ -11,7 +11,7 @@ import (
 type openRows struct {
 	messages map[chat.MessageID]bool
 	personal map[chat.MessageID]itemName // versions of personal items, such as emergencies
-	reports  map[chat.MessageID]int64    // reports and their steps, with Record.At
+	reports  reportRows
 }
 
 type itemName struct{ space, key string }
@@ -19,11 +19,11 @@ type itemName struct{ space, key string }
 func (o *openRows) put(r *history.Record) {
 	if o.messages == nil {
 		o.messages, o.personal = map[chat.MessageID]bool{}, map[chat.MessageID]itemName{}
-		o.reports = map[chat.MessageID]int64{}
+		o.reports = reportRows{}
 	}
 	o.drop(r.Msg)
-	if mayBeReport(r) {
-		o.reports[r.Msg] = r.At
+	if row, ok := reportRowOf(r); ok {
+		o.reports[r.Msg] = row
 	}
 	switch {
 	case r.Arch != nil:
@@ -52,5 +52,5 @@ func mayBeOpen(r *history.Record) bool {
 	case r.Prec < bundle.Immediate || r.Synced || r.CurrentReminder().Dismissed:
 		return false
 	}
-	return r.Talk.Ask || r.Talk.Edit != nil || !r.AllRead()
+	return r.Talk.Ask || r.Talk.Edit != nil || !r.AllRead() || mayBeReport(r)
 }

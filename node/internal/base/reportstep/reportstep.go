@@ -60,6 +60,9 @@ func (s Step) Text(sent time.Time) string {
 
 // Parse returns false if a text is no step.
 func Parse(text string) (Step, bool) {
+	if !strings.Contains(text, "\nStep ") { // every stored text comes here at login
+		return Step{}, false
+	}
 	m := stepText.FindStringSubmatch(text)
 	if m == nil {
 		return Step{}, false

@@ -8,6 +8,7 @@ package emergency
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"strings"
@@ -36,6 +37,12 @@ const (
 func ID(i chat.Item) string {
 	sum := sha256.Sum256(append(i.Author.ID[:], i.Key...))
 	return chat.MessageID(sum[:16]).String()
+}
+
+// IsSingleUse reports whether a key has the form that the web app draws at random for each emergency.
+func IsSingleUse(key string) bool {
+	b, err := hex.DecodeString(key)
+	return err == nil && len(b) == 16
 }
 
 // unplaced reports whether an emergency is at 0, 0, where CoT puts what has no position.

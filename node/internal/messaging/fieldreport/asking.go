@@ -17,6 +17,8 @@ const mustActLabel = "Must act"
 
 const maxNamed = 16
 
+var bareCommas = strings.NewReplacer(" , ", ",", ", ", ",", " ,", ",")
+
 // IsUrgent reports whether a report asks everybody, if nobody is named.
 func IsUrgent(form string, p bundle.Precedence) bool {
 	return form == medevac.Name || p >= bundle.Immediate
@@ -28,7 +30,7 @@ func MustAct(r *wire.Report) string { return valueOf(r, mustActLabel) }
 // Named returns those people whose names are in a list with commas. A name may have a comma itself.
 func Named(list string, people []chat.Person) (out []chat.Person) {
 	key := func(names string) string {
-		return "," + strings.NewReplacer(" , ", ",", ", ", ",", " ,", ",").Replace(typed.NameKey(names)) + ","
+		return "," + bareCommas.Replace(typed.NameKey(names)) + ","
 	}
 	listKey := key(list)
 	for _, p := range people {

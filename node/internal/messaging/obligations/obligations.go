@@ -63,7 +63,7 @@ func (s Service) ListWithReports(ctx context.Context, c httpd.Caller) (out wire.
 	if err != nil {
 		return out, reports, err
 	}
-	reports, err = s.Reports.Table(ctx, c, reportstate.OpenFor+expiredFor)
+	reports, err = s.Reports.Table(ctx, c, reportstate.Window{Within: reportstate.OpenFor + expiredFor, Active: true})
 	if err != nil {
 		return out, reports, err
 	}
@@ -77,7 +77,7 @@ func (s Service) ListWithReports(ctx context.Context, c httpd.Caller) (out wire.
 		return cmp.Or(cmp.Compare(b.Precedence, a.Precedence), b.Sent.Compare(a.Sent))
 	})
 	for _, m := range messages {
-		o := ofMessage(m, now, within)
+		o := ofMessage(sinceReopening(m, reports), now, within)
 		o.Message = new(c.Session.MessageView(m.Message))
 		if o, stands := narrowed(o, c.User.String(), reports); stands {
 			out.Obligations = append(out.Obligations, o)

@@ -1,10 +1,12 @@
 package obligations
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/node/chat/users"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/internal/messaging/reportstate"
 )
@@ -49,14 +51,26 @@ func expiredUnanswered(reports reportstate.Table, now time.Time) (out []wire.Obl
 	return out
 }
 
+// sinceReopening treats the reopening of the user's own report like an edit: it starts the wait again.
+func sinceReopening(m users.OpenMessage, reports reportstate.Table) users.OpenMessage {
+	e := reports.Find(m.ID.String())
+	if e == nil || !e.Mine || !e.Reopened.After(cmp.Or(m.Edited, m.Sent)) {
+		return m
+	}
+	m.Edited = e.Reopened
+	m.Alerted = m.AlertedAt.After(e.Reopened)
+	return m
+}
+
 // narrowed adapts the obligation of a message that is a report or a step, and reports whether it
-// still stands. Taking a report replaces its acknowledgement, so its sender waits only while it is
-// open, and only for those who must act.
+// still stands. Taking a report replaces its acknowledgement, so its sender waits exactly while it
+// is open, whoever has acknowledged it.
 func narrowed(o wire.Obligation, user string, reports reportstate.Table) (_ wire.Obligation, stands bool) {
 	e := reports.Find(o.ID)
 	if e == nil {
 		tooOld := o.Message.Report != nil && o.Message.BurnS == 0
-		return o, !tooOld
+		waits := o.Kind == Order || len(o.Missing) > 0
+		return o, waits && !tooOld
 	}
 	o.Report = &e.ReportRow
 	if e.State != reportstate.Open {
@@ -66,5 +80,8 @@ func narrowed(o wire.Obligation, user string, reports reportstate.Table) (_ wire
 		return o, e.ReadOnly && e.Asks(user) // the user can only acknowledge
 	}
 	o.Missing = slices.DeleteFunc(o.Missing, func(u wire.Unconfirmed) bool { return !e.Asks(u.ID) })
+	if e.Mine && e.Report != nil {
+		return o, o.Message.Report != nil // the report waits in place of its sender's own reopening
+	}
 	return o, len(o.Missing) > 0
 }

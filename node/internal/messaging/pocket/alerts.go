@@ -112,8 +112,7 @@ func (a *alerts) update(user identity.UserID, u chat.Update) {
 			in.read = time.Time{} // an order or a step counts even in a muted chat
 			a.announce()
 		}
-		othersStep := isStep && m.Quote != nil && !m.Quote.From.Self
-		if m.Out || m.Muted || othersStep || m.Location != nil && m.Location.Live {
+		if m.Out || m.Muted || m.Location != nil && m.Location.Live {
 			return
 		}
 		if u.Kind == chat.UpdateMessage && m.Unread {
@@ -209,7 +208,7 @@ func (a *alerts) summarise(ctx context.Context, c httpd.Caller, newest chat.Mess
 	}
 	causes := map[string]string{}
 	for _, m := range urgent {
-		if report := reports.Find(m.ID.String()); report == nil || !report.Quiet {
+		if !reports.Quiets(m) {
 			causes[m.ID.String()+m.Revision] = strings.ToUpper(m.Precedence.String())
 		}
 	}

@@ -8,7 +8,6 @@ package pocket
 
 import (
 	"cmp"
-	"encoding/hex"
 	"net/http"
 	"strings"
 	"sync"
@@ -152,7 +151,7 @@ func (s *Service) raise(r *httpd.Request) (any, error) {
 		return nil, err
 	}
 	id := r.PathValue("id")
-	if b, err := hex.DecodeString(id); err != nil || len(b) != 16 {
+	if !emergency.IsSingleUse(id) {
 		return nil, httpd.BadRequest("the id must be 32 random hexadecimal digits")
 	}
 	if in.FixTime.After(r.Date()) {

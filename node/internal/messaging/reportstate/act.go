@@ -106,7 +106,7 @@ func (s Service) ReopenOwn(ctx context.Context, c httpd.Caller, key string) erro
 		return chat.ErrLocked
 	}
 	ctx, _ = users.AllowPartial(ctx, session) // an SOS must not wait for the index
-	t, err := s.Table(ctx, c, OpenFor)
+	t, err := s.load(ctx, c, users.ReportQuery{})
 	if err != nil {
 		return err
 	}

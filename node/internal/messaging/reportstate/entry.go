@@ -18,18 +18,21 @@ type Entry struct {
 	wire.ReportRow
 	Message  chat.Message // of a report
 	Ends     time.Time    // when it expires, or expired, unless somebody takes it
+	Reopened time.Time    // when the reopening arrived that keeps it open, if any
 	ReadOnly bool         // the user may not write in its room, and so can add no step
 
 	in       identity.Conversation
 	sender   identity.UserID
 	urgent   bool
 	replaced bool
+	unread   bool             // one of its urgent texts is
 	copies   []items.Personal // of an SOS, one for each conversation, the newest first
 	log      log
 }
 
 func reportEntry(m chat.Message, r *wire.Report) *Entry {
-	e := &Entry{Message: m, Ends: arrival(m).Add(OpenFor), in: m.In, sender: m.From.ID, urgent: fieldreport.IsUrgent(r.Form, m.Precedence)}
+	e := &Entry{Message: m, in: m.In, sender: m.From.ID, urgent: fieldreport.IsUrgent(r.Form, m.Precedence)}
+	e.Ends = e.endAfter(arrival(m))
 	e.ReportRow = wire.ReportRow{
 		ID: m.ID.String(), Form: r.Form, From: person(m.From), Mine: m.Out, In: m.In.String(), To: m.To.Name, Precedence: m.Precedence.String(),
 		Conversation: m.Conversation.String(), Sent: wire.At(m.Sent), Summary: r.Summary, Location: fieldreport.LocationOf(r), Report: r, Object: r.Marker,
@@ -38,6 +41,17 @@ func reportEntry(m chat.Message, r *wire.Report) *Entry {
 		e.Point = []float64{r.Symbol.Lat, r.Symbol.Lon}
 	}
 	return e
+}
+
+// endAfter returns when e expires if it is open from the given time. A report vanishes with its
+// message, so it expires early enough to say so: by a quarter of the time left, or an hour.
+func (e *Entry) endAfter(opened time.Time) time.Time {
+	open := OpenFor
+	if !e.Message.Expires.IsZero() {
+		left := e.Message.Expires.Sub(opened)
+		open = min(open, left-min(left/4, time.Hour))
+	}
+	return opened.Add(open)
 }
 
 // arrival is when the user could first act on a message. A courier may have carried it for days.
@@ -77,7 +91,10 @@ func (e *Entry) lastNews() time.Time {
 func (e *Entry) settle(user identity.UserID, now time.Time) {
 	state, deciding := e.log.state()
 	for _, s := range deciding {
-		e.Ends = later(e.Ends, arrival(s.Message).Add(OpenFor))
+		e.Ends = later(e.Ends, e.endAfter(arrival(s.Message)))
+		if state == Open {
+			e.Reopened = later(e.Reopened, arrival(s.Message))
+		}
 	}
 	e.Steps = e.stepViews()
 	by := authors(deciding)

@@ -178,6 +178,9 @@ func TestStepsThatDoNotCount(t *testing.T) {
 		"a step that replies to nothing": with(done, func(m *chat.Message) { m.Quote = nil }),
 		"a reply to another message":     with(done, func(m *chat.Message) { m.Quote = &chat.Quote{ID: chat.MessageID{1}} }),
 		"a step under a revoked key":     with(done, func(m *chat.Message) { m.Reason.Code = "unverified" }),
+		"a step under an old key":        with(done, func(m *chat.Message) { m.Reason.Code = "old_key" }),
+		"a step of a copied device":      with(done, func(m *chat.Message) { m.Reason.Code = "cloned" }),
+		"a step of a removed member":     with(done, func(m *chat.Message) { m.Reason.Code = "late_author" }),
 		"a step that could not be sent":  with(done, func(m *chat.Message) { m.State = chat.StateFailed }),
 		"a step that an outsider typed":  with(done, func(m *chat.Message) { m.Text = "[unverified Meshtastic sender] x: " + m.Text }),
 	} {
@@ -200,6 +203,8 @@ func TestAMissingStepRevivesNoEarlierOne(t *testing.T) {
 func TestAReportWaitsADayFromItsArrivalOrReopening(t *testing.T) {
 	report, late := request(), request()
 	late.Received = start.Add(3 * OpenFor)
+	brief := request()
+	brief.Expires = start.Add(time.Hour)
 	reopened, taken := stepBy(1, reportstep.Reopened, report), stepBy(1, Taken, report)
 	reopened.Sent = start.Add(OpenFor)
 	for _, c := range []struct {
@@ -210,6 +215,8 @@ func TestAReportWaitsADayFromItsArrivalOrReopening(t *testing.T) {
 	}{
 		{"just in time", OpenFor - time.Second, []chat.Message{report}, Open},
 		{"unanswered", OpenFor, []chat.Message{report}, Expired},
+		{"short-lived", 44 * time.Minute, []chat.Message{brief}, Open},
+		{"about to vanish", 45 * time.Minute, []chat.Message{brief}, Expired},
 		{"by courier", 3 * OpenFor, []chat.Message{late}, Open},
 		{"reopened", OpenFor, []chat.Message{report, reopened}, Open},
 		{"reopened in vain", 2 * OpenFor, []chat.Message{report, reopened}, Expired},

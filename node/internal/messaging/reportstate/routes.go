@@ -28,12 +28,13 @@ var (
 // Routes returns the endpoints of this package.
 func (s Service) Routes() (t httpd.Table) {
 	t.Handle("GET /v1/reports/table", httpd.Users, s.list, httpd.PerItem("location"), httpd.PerItem("map")).Describe(httpd.Doc{
-		Summary: "List reports and emergencies with their state", Query: "state form q hours format", Response: wire.ReportTable{},
+		Summary: "List reports and emergencies with their state", Query: "state form q hours active format", Response: wire.ReportTable{},
 		Text: "Returns up to 1000 `reports`; `more` counts the rest. Open ones come first and then taken ones, each led by the oldest SOS or MEDEVAC. " +
 			"A `state` is `open`, `taken`, `done`, `cancelled`, `expired` (nobody took it within a day), `replaced` (by a later report " +
 			"about the same marker) or `info` (it asks nobody). An emergency has the `form` `SOS`.\n\n" +
 			"`state` and `form` select one or more, with commas. `q` selects those with all its words in a name or an answer, and " +
-			"`hours` those that arrived or changed in that time. `format=csv` returns all selected rows as a file, which is **not encrypted**.",
+			"`hours` those that arrived or changed in that time. `active=true` adds older ones: each taken emergency, unread urgent report, " +
+			"and report whose marker is on the map. `format=csv` returns all selected rows as a file, which is **not encrypted**.",
 	})
 	t.Handle("POST /v1/reports/{id}/steps", httpd.Active, httpd.JSON(s.addStep), httpd.PerItem("location"), httpd.PerItem("guests"), httpd.PerItem("other-networks")).Describe(httpd.Doc{
 		Summary: "Take, finish, reopen or cancel a report or an emergency", Request: wire.NewReportStep{}, Response: wire.ReportRow{}, Idempotent: true,
@@ -48,7 +49,7 @@ func (s Service) Routes() (t httpd.Table) {
 type filter struct {
 	states, forms []string
 	words         search.Query
-	within        time.Duration
+	window        Window
 }
 
 func parseFilter(q map[string]string) (f filter, err error) {
@@ -62,8 +63,12 @@ func parseFilter(q map[string]string) (f filter, err error) {
 		if err != nil || hours < 1 || hours > maxHours {
 			return f, httpd.BadRequest("hours must be 1 to %d", maxHours)
 		}
-		f.within = time.Duration(hours) * time.Hour
+		f.window.Within = time.Duration(hours) * time.Hour
 	}
+	if !slices.Contains([]string{"", "true", "false"}, q["active"]) {
+		return f, httpd.BadRequest("active must be true or false")
+	}
+	f.window.Active = q["active"] == "true"
 	if strings.TrimSpace(q["q"]) != "" {
 		f.words, err = search.Parse(q["q"])
 	}
@@ -81,7 +86,7 @@ func (f filter) selects(row wire.ReportRow) bool {
 }
 
 func (s Service) list(w http.ResponseWriter, r *httpd.Request) error {
-	q, err := r.Query("state", "form", "q", "hours", "format")
+	q, err := r.Query("state", "form", "q", "hours", "active", "format")
 	if err != nil {
 		return err
 	}
@@ -92,7 +97,7 @@ func (s Service) list(w http.ResponseWriter, r *httpd.Request) error {
 	if !slices.Contains([]string{"", "json", "csv"}, q["format"]) {
 		return httpd.BadRequest("format must be json or csv")
 	}
-	t, err := s.Table(r.Context(), r.Caller, f.within)
+	t, err := s.Table(r.Context(), r.Caller, f.window)
 	if err != nil {
 		return err
 	}
@@ -147,13 +152,14 @@ func (s Service) addStep(r *httpd.Request) (any, error) {
 }
 
 func (s Service) entryInPath(r *httpd.Request) (*Entry, error) {
-	t, err := s.Table(r.Context(), r.Caller, 0)
+	missing := &chat.Plain{Text: "no report or emergency has that id", Is: chat.ErrNotFound}
+	id, err := chat.ParseMessageID(strings.ToLower(r.PathValue("id")))
 	if err != nil {
-		return nil, err
+		return nil, missing
 	}
-	e := t.Find(strings.ToLower(r.PathValue("id")))
-	if e == nil {
-		return nil, &chat.Plain{Text: "no report or emergency has that id", Is: chat.ErrNotFound}
+	e, err := s.entry(r.Context(), r.Caller, id)
+	if e == nil && err == nil {
+		return nil, missing
 	}
-	return e, nil
+	return e, err
 }

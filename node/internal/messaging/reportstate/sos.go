@@ -72,9 +72,14 @@ func (e *Entry) withdrawn() bool {
 }
 
 // isNamedBy reports whether a step is about this SOS. TAK clients use one key for all their alerts,
-// so the step must also name a version of this one.
+// so the step must also name a version of this one. Earlier releases do not state which version
+// was the first, so a step then counts only for the version that it names.
 func (e *Entry) isNamedBy(s step) bool {
 	return strings.HasPrefix(e.ID, s.Emergency) && slices.ContainsFunc(e.copies, func(p items.Personal) bool {
-		return p.In == s.In && s.Version >= p.First
+		first := p.Version
+		if p.Stated || emergency.IsSingleUse(p.Key) {
+			first = p.First
+		}
+		return p.In == s.In && first <= s.Version && s.Version <= p.Version
 	})
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"outrider/atak/object"
+	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -41,8 +43,66 @@ type Table struct {
 // Find returns the entry of a report, a repetition, a step or an SOS, or nil.
 func (t Table) Find(id string) *Entry { return t.byID[id] }
 
-// Table returns the entries that had news within the given time, or with 0 all of them.
-func (s Service) Table(ctx context.Context, c httpd.Caller, within time.Duration) (Table, error) {
+// Quiets reports whether an urgent message needs no alert, because its report is dealt with. An edit
+// or a recall that the user has not seen is news in any state.
+func (t Table) Quiets(m chat.Message) bool {
+	e := t.Find(m.ID.String())
+	return e != nil && e.Quiet && !m.ChangeUnread
+}
+
+// A Window selects entries by their age. The zero value selects all. It never changes their state.
+type Window struct {
+	Within time.Duration // since the last news
+	// Active adds the older entries whose state a client still needs: a taken emergency, one that
+	// would sound an alert without its state, and one that is on the map.
+	Active bool
+}
+
+// Table returns the entries in a window.
+func (s Service) Table(ctx context.Context, c httpd.Caller, w Window) (Table, error) {
+	t, err := s.load(ctx, c, users.ReportQuery{All: w.Within == 0, Within: w.Within, Active: w.Active})
+	if err != nil {
+		return Table{}, err
+	}
+	now := s.Now()
+	t.Entries = slices.DeleteFunc(t.Entries, func(e *Entry) bool {
+		recent := w.Within == 0 || now.Sub(e.lastNews()) < w.Within
+		active := !recent && w.Active && e.stillMatters(ctx, c.Session.Talk().Items())
+		return !recent && !active
+	})
+	slices.SortFunc(t.Entries, byUrgency)
+	return t, nil
+}
+
+// stillMatters implements Window.Active.
+func (e *Entry) stillMatters(ctx context.Context, items chat.Items) bool {
+	if e.unread || e.State == Taken && e.IsEmergency() {
+		return true
+	}
+	if e.Report == nil || e.Report.Marker == "" || e.replaced {
+		return false
+	}
+	markers, _ := items.List(ctx, object.Space, e.Report.Marker) // no map shows a marker that cannot be listed
+	return slices.ContainsFunc(markers, func(i chat.Item) bool { return i.In == e.in && !i.Deleted })
+}
+
+// entry returns the entry of a report, a repetition, a step or an SOS, or nil. It reads no other
+// reports, and waits for the index after a login only if the entry is not in it yet.
+func (s Service) entry(ctx context.Context, c httpd.Caller, id chat.MessageID) (*Entry, error) {
+	session, ok := s.Session(c.User)
+	if !ok {
+		return nil, chat.ErrLocked
+	}
+	hurried, partial := users.AllowPartial(ctx, session)
+	t, err := s.load(hurried, c, users.ReportQuery{ID: id})
+	if err == nil && partial && t.Find(id.String()) == nil {
+		t, err = s.load(ctx, c, users.ReportQuery{ID: id})
+	}
+	return t.Find(id.String()), err
+}
+
+// load returns every SOS and at least the selected reports, in no particular order.
+func (s Service) load(ctx context.Context, c httpd.Caller, q users.ReportQuery) (Table, error) {
 	session, ok := s.Session(c.User)
 	if !ok {
 		return Table{}, chat.ErrLocked
@@ -51,21 +111,12 @@ func (s Service) Table(ctx context.Context, c httpd.Caller, within time.Duration
 	if err != nil {
 		return Table{}, err
 	}
-	now := s.Now()
-	recent := func(t time.Time) bool { return within == 0 || now.Sub(t) < within }
-	emergencies := emergencyEntries(personal)
-	reach := within
-	for _, e := range emergencies {
-		if within > 0 && recent(e.Ends) {
-			reach = max(reach, now.Sub(e.Sent.Time)) // an SOS lasts as long as it moves, and needs all its steps
-		}
-	}
-	texts, err := session.ReportTexts(ctx, reach)
+	texts, err := session.ReportTexts(ctx, q)
 	if err != nil {
 		return Table{}, err
 	}
-	t := collect(emergencies, texts, c.Session.MessageView)
-	t.Entries = slices.DeleteFunc(t.Entries, func(e *Entry) bool { return !recent(e.lastNews()) })
+	t := collect(emergencyEntries(personal), texts, c.Session.MessageView)
+	now := s.Now()
 	rooms := roomCache{session: session, known: map[identity.Conversation]chat.Room{}}
 	for _, e := range t.Entries {
 		if err := s.address(ctx, e, rooms); err != nil {
@@ -73,8 +124,19 @@ func (s Service) Table(ctx context.Context, c httpd.Caller, within time.Duration
 		}
 		e.settle(c.User, now)
 	}
-	slices.SortFunc(t.Entries, byUrgency)
 	return t, nil
+}
+
+// doubtful reports whether a text may not be from its sender, or its sender may no longer write
+// there. Such a text can call for help, but cannot end a call.
+func doubtful(m chat.Message) bool {
+	return slices.Contains([]string{"cloned", "unverified", "old_key", "late_author"}, m.Reason.Code)
+}
+
+// file makes Find return e for one of its texts.
+func (t *Table) file(m chat.Message, e *Entry) {
+	t.byID[m.ID.String()] = e
+	e.unread = e.unread || m.Unread && m.Precedence >= bundle.Immediate
 }
 
 // collect makes an entry of each report, and gives each entry its steps.
@@ -87,14 +149,14 @@ func collect(emergencies []*Entry, texts []chat.Message, view func(chat.Message)
 	t.addReports(texts, view)
 	for _, m := range texts {
 		parsed, ok := reportstep.Parse(m.Text)
-		if !ok || m.State == chat.StateFailed || m.Reason.Code == "unverified" {
+		if !ok || m.State == chat.StateFailed || doubtful(m) && parsed.Kind != reportstep.Reopened {
 			continue
 		}
 		s := step{parsed, m}
 		e := t.subjectOf(s, emergencies)
 		if e != nil && (s.Kind != Cancelled || m.From.ID == e.sender) {
 			e.log = append(e.log, s)
-			t.byID[m.ID.String()] = e
+			t.file(m, e)
 		}
 	}
 	return t
@@ -108,31 +170,41 @@ func (t *Table) addReports(texts []chat.Message, view func(chat.Message) wire.Me
 	}
 	type marker struct {
 		in identity.Conversation
+		by identity.UserID // anybody can change a marker, but must not silence another's call for help
 		id string
 	}
-	originals, markers := map[wording]*Entry{}, map[marker]*Entry{}
+	originals, markers := map[wording]*Entry{}, map[marker][]*Entry{}
 	for _, m := range texts {
 		report := view(m).Report
 		if report == nil {
 			continue
 		}
 		if original := originals[wording{m.From.ID, m.Text}]; m.Again && original != nil {
-			t.byID[m.ID.String()] = original
+			t.file(m, original)
 			continue
 		}
 		e := reportEntry(m, report)
 		t.Entries = append(t.Entries, e)
-		t.byID[e.ID] = e
+		t.file(m, e)
 		originals[wording{m.From.ID, m.Text}] = e
-		if report.Marker == "" {
-			continue
+		if report.Marker != "" {
+			key := marker{m.In, m.From.ID, report.Marker}
+			markers[key] = e.replace(markers[key])
 		}
-		// Anybody can change a marker, but a report of somebody else must not silence a call for help.
-		if earlier := markers[marker{m.In, report.Marker}]; earlier != nil && earlier.sender == e.sender {
-			earlier.replaced = true
-		}
-		markers[marker{m.In, report.Marker}] = e
 	}
+}
+
+// replace takes the standing reports about e's marker that were sent before it, and returns those
+// that stand afterwards. If the order in the chat contradicts the sender's clock, both stand.
+func (e *Entry) replace(earlier []*Entry) (standing []*Entry) {
+	trusted := !doubtful(e.Message) && e.Message.State != chat.StateFailed
+	for _, old := range earlier {
+		old.replaced = trusted && old.Message.Place < e.Message.Place
+		if !old.replaced {
+			standing = append(standing, old)
+		}
+	}
+	return append(standing, e)
 }
 
 // subjectOf returns the entry that a step is about, or nil.

@@ -213,7 +213,6 @@ function signalOnce(kind) {
 function notifyOfOrdinary(type, data) {
   const m = data.message ?? data;
   if (type !== 'message' || !m.unread || m.outgoing || m.muted || m.began || levelOf(m)) return;
-  if (m.step && m.reply_to?.from?.id !== state.me?.id) return; // it is news only for the report's sender
   const isOrder = m.ask_ack && !m.report; // obligations/ signals a report to those whom it asks
   if (isOrder || m.mentions?.some((/** @type {{id: string}} */ p) => p.id === state.me?.id)) signalOnce('MESSAGE');
   notify({ tag: m.conversation, what: t('alert.message'), who: sender(m), text: previewText(m), hash: messageLink(m) });

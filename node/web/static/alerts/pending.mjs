@@ -6,7 +6,7 @@ import { until } from '../lib/i18n.mjs';
 import { listen, on, state } from '../model.mjs';
 import { answered, changed, happen } from '../model/state.mjs';
 import { liveKey } from '../model/threads.mjs';
-import { followReports, isQuiet } from '../report/list.mjs';
+import { followReports, isQuiet, reports } from '../report/list.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 /**
@@ -20,6 +20,7 @@ import { followReports, isQuiet } from '../report/list.mjs';
 const LEVELS = ['EMERGENCY', 'FLASH', 'IMMEDIATE'];
 const RETRY_MS = 5000; // after a failed request
 const DEBOUNCE_MS = 200;
+const STATES_WAIT_MS = 3000; // the longest that an alert waits for the state of its report
 
 /** @type {Map<string, Alert>} */
 const alerts = new Map();
@@ -37,17 +38,23 @@ const opened = new Set();
  */
 const loadedKinds = new Set();
 
+let statesOverdue = false;
+const awaitsStates = () => !reports.loaded && !statesOverdue;
+
+/** Reports whether an alert may yet turn out to be taken or done. @param {Alert} a */
+const isUndecided = ({ message: m }) => awaitsStates() && (!m || 'report' in m || 'step' in m);
+
 on('forgotten', () => { alerts.clear(); opened.clear(); loadedKinds.clear(); });
 
 /**
  * Reports whether both kinds of alert are loaded, so that an alert missing from pending() is really
  * over.
  */
-export const complete = () => loadedKinds.has('message') && loadedKinds.has('thing');
+export const complete = () => loadedKinds.has('message') && loadedKinds.has('thing') && !awaitsStates();
 
 /** Returns the unopened alerts, most urgent first and then newest first. */
 export const pending = () => [...alerts.values()]
-  .filter((a) => !opened.has(a.key) && !(until(a.thing?.stale) <= 0) && !isQuiet(a))
+  .filter((a) => !opened.has(a.key) && !(until(a.thing?.stale) <= 0) && !isQuiet(a) && !isUndecided(a))
   .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level) || Date.parse(b.time) - Date.parse(a.time));
 
 /** @param {{key: string}} alert */
@@ -117,7 +124,12 @@ export function follow() {
   const messages = startLoader('message', async () => (await call('GET', '/alerts')).messages, applyMessage);
   const emergencies = startLoader('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, applyMapObject);
   const reloadAll = () => { messages.soon(); emergencies.soon(); };
-  const stops = [messages.stop, emergencies.stop, followReports(), on('reports', () => changed('alerts')),
+  statesOverdue = false;
+  const statesTimer = setTimeout(() => {
+    statesOverdue = true;
+    changed('alerts');
+  }, STATES_WAIT_MS);
+  const stops = [messages.stop, emergencies.stop, () => clearTimeout(statesTimer), followReports(), on('reports', () => changed('alerts')),
     // While the page polls, it receives no events, so reload whenever the conversations change.
     on('conversations', () => { if (state.connection === 'polling') reloadAll(); }),
     listen((type, data) => {

@@ -1,7 +1,7 @@
 // @ts-check
 // A report's card in a chat.
 import * as api from '../lib/api.mjs';
-import { h } from '../lib/dom.mjs';
+import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { forbidden, listen } from '../model.mjs';
 import { findGrids } from '../place/grids.mjs';
@@ -13,7 +13,7 @@ import { reportIcon } from './icons.mjs';
 import { reports, rowOfMessage } from './list.mjs';
 import { reportObject } from './onmap.mjs';
 import { correct } from './open.mjs';
-import { stateIcon, statePanel } from './state.mjs';
+import { followingReports, stateIcon, statePanel } from './state.mjs';
 import { withGaps } from './text.mjs';
 import { answerText, term } from './words.mjs';
 
@@ -55,10 +55,22 @@ export function mapButton(m, beforeMap = () => {}) {
   return Boolean(grid || m.report.symbol) && !forbidden('map') && button(t('report.map'), show, { iconName: 'map', 'data-focus': 'map' });
 }
 
-/** Returns the content of a message that is a step. It leads to its report. @param {any} m */
-export function stepLine(m) {
+/**
+ * Returns the content of a message that reads like a step. It is plain text, unless the node counts it.
+ * @type {(m: any, plainText: () => HTMLElement) => HTMLElement}
+ */
+export function stepLine(m, plainText) {
   const onclick = () => import('./detail.mjs').then(({ openReport }) => openReport(m.id));
-  return h('button', { type: 'button', class: 'report-state report-said', 'data-state': m.step.step, 'data-focus': 'step', onclick }, stateIcon(m.step.step), h('bdi', stepText(m.step)));
+  const el = h('div');
+  /** @type {string | null} */
+  let shown = null;
+  return followingReports(el, () => {
+    const row = rowOfMessage(m.id);
+    const words = row ? stepText({ step: m.step.step, form: row.form, from: row.from.name }) : '';
+    if (words === shown) return;
+    shown = words;
+    replace(el, row ? h('button', { type: 'button', class: 'report-state report-said', 'data-state': m.step.step, 'data-focus': 'step', onclick }, stateIcon(m.step.step), h('bdi', words)) : plainText());
+  });
 }
 
 /** Opens the view for reading aloud, until the text is corrected, recalled or erased. @param {any} m */

@@ -73,11 +73,11 @@ export function rowOfObject({ id, kind, author }) {
   return byID.get(id.replace('OUTRIDER.report.', '')) ?? reports.all.find((row) => row.report && row.object === id && row.state !== 'replaced');
 }
 
-/** @param {{message?: {id: string}, thing?: any}} alert */
+/** @param {{message?: {id: string, change_unread?: boolean}, thing?: any}} alert */
 export const rowOfAlert = ({ message, thing }) => (thing ? rowOfObject(thing) : rowOfMessage(message?.id ?? ''));
 
-/** Reports whether an alert is about something that needs no more attention. @param {Parameters<typeof rowOfAlert>[0]} alert */
-export const isQuiet = (alert) => Boolean(rowOfAlert(alert)?.quiet);
+/** Reports whether an alert is about something that needs no more attention. An unseen edit always does. @param {Parameters<typeof rowOfAlert>[0]} alert */
+export const isQuiet = (alert) => Boolean(rowOfAlert(alert)?.quiet) && !alert.message?.change_unread;
 
 /** Sends a step, and shows its result. @type {(row: Row, step: StepKind) => Promise<void>} */
 export async function addStep(row, step) {
@@ -106,7 +106,7 @@ function affects(type, data) {
 /** Keeps the list current until the returned function is called. */
 export function followReports() {
   const loader = keepLoaded({
-    path: () => `/reports/table${reports.older ? '' : `?hours=${RECENT_HOURS}`}`,
+    path: () => `/reports/table${reports.older ? '' : `?hours=${RECENT_HOURS}&active=true`}`,
     affects,
     apply(response) {
       setRows(response.reports);

@@ -75,7 +75,15 @@ export function stepButton(row, step, error, onTake) {
 
 /** @type {WeakMap<Element, () => void>} */
 const painters = new WeakMap();
-on('reports', () => document.querySelectorAll('.report-status').forEach((el) => painters.get(el)?.()));
+on('reports', () => document.querySelectorAll('.report-status, [data-follows-reports]').forEach((el) => painters.get(el)?.()));
+
+/** Calls paint now and after each change of the reports, while el is on the page. @type {(el: HTMLElement, paint: () => void) => HTMLElement} */
+export function followingReports(el, paint) {
+  el.dataset.followsReports = '';
+  painters.set(el, paint);
+  paint();
+  return el;
+}
 
 /**
  * Returns an element that keeps itself current.

@@ -41,7 +41,7 @@ function hasWords(row) {
 
 function exportURL() {
   const hours = reports.older ? '' : String(RECENT_HOURS);
-  return `/v1/reports/table?${new URLSearchParams({ format: 'csv', state: STATE_FILTERS[filter.state].join(','), form: filter.form, q: filter.words, hours })}`;
+  return `/v1/reports/table?${new URLSearchParams({ format: 'csv', state: STATE_FILTERS[filter.state].join(','), form: filter.form, q: filter.words, hours, active: 'true' })}`;
 }
 
 /**

@@ -10,6 +10,8 @@ import { number, span, t, until } from '../lib/i18n.mjs';
 import { state } from '../model.mjs';
 import { aged, button, name, nameText } from '../ui/parts.mjs';
 import { isUnseen, levelOf } from '../alerts/pending.mjs';
+import { rowOfMessage } from '../report/list.mjs';
+import { followingReports } from '../report/state.mjs';
 import { unopened } from '../alerts/unopened.mjs';
 import { links } from '../rules/links.mjs';
 import { change, pressed } from './calls.mjs';
@@ -68,7 +70,7 @@ export function below(m) {
     m.starred ? h('span', { class: 'chip' }, icon('star'), t('talk.starred')) : null,
     levelOf(m) && isUnseen(m) && (!m.acks || isReport(m)) ? h('span', { class: 'chip tap-hint' }, icon('eye'), t('talk.tap')) : null,
   ].filter(Boolean);
-  return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m), radioQuestion(m)];
+  return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, isReport(m) ? reportAcknowledgement(m) : acknowledgement(m), unopened(m), radioQuestion(m)];
 }
 
 /**
@@ -77,9 +79,28 @@ export function below(m) {
  */
 export const sign = (reaction) => text.plain(reaction);
 
+/**
+ * Shows the acknowledgements that a report has, because users of earlier releases cannot take it.
+ * A recipient is asked for one only if they cannot take it either.
+ * @param {Message} m
+ */
+function reportAcknowledgement(m) {
+  if (m.acks?.some((a) => a.time)) return acknowledgement(m);
+  const request = m.outgoing ? null : acknowledgement(m);
+  if (!request) return null;
+  const el = h('div');
+  return followingReports(el, () => {
+    const row = rowOfMessage(m.id);
+    const asked = row?.state === 'info' || (row?.state === 'open' && !row.next?.length);
+    if (!asked) request.remove();
+    else if (!request.parentNode) el.append(request);
+    el.hidden = !asked;
+  });
+}
+
 /** @param {Message} m */
 function acknowledgement(m) {
-  if (!m.acks?.length || isReport(m)) return null;
+  if (!m.acks?.length) return null;
   const have = m.acks.filter((a) => a.time).length;
   const done = have === m.acks.length;
   if (m.outgoing || done) {

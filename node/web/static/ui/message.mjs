@@ -68,7 +68,7 @@ function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
   if (m.verify) return h('div', h('p', { class: 'text' }, t(`key.step.${m.verify}`)), isOwn(m) ? null : button(t('key.compare'), () => compareKey(m.from.id), { iconName: 'key', 'data-focus': 'verify' }));
   if (m.report) return reportCard(m);
-  if (m.step) return stepLine(m);
+  if (m.step) return stepLine(m, () => textContent(m));
   if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
   if (m.type === 'file' && m.file) return slots.file && !m.file.no_inline ? slots.file(m, () => fileContent(m)) : fileContent(m);
   if (m.type === 'location' && m.location) return positionCard(m);
