@@ -95,8 +95,8 @@ func TestOnlyStepsThatCountAreDrawnAndEditsAlert(t *testing.T) {
 	alice, bob := rig.Two(t)
 	s := bob.Phone()
 	var report wire.Message
-	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/reports", wire.NewReport{
-		Draft: wire.Draft{To: "bob"}, Form: "MEDEVAC", Fields: map[string]string{"location": "48.14,11.58", "patients": "1A"},
+	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/messages", wire.NewText{ // one from the form cannot be edited
+		Draft: wire.Draft{To: "bob", Precedence: "flash"}, Text: "MEDEVAC REPORT\nLocation: RP\nTime: now",
 	}, &report))
 	s.Shows("#alert-open", "MEDEVAC")
 	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/reports/"+report.ID+"/steps", wire.NewReportStep{Step: "done"}, new(any)))

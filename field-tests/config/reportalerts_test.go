@@ -48,7 +48,6 @@ func TestAFinishedMedevacStaysQuietUntilItIsEdited(t *testing.T) {
 		p.step(p.Alpha, "take", "medevac")
 		p.step(p.Alpha, "done", "medevac")
 		p.sees("medevac", "done alice", p.boxes()...)
-		finished := p.rows(p.Bravo, "medevac")[0]
 		p.send(p.Bravo, "medevac", "patients=2A")
 		p.sees("medevac", "open", p.Alpha)
 		p.step(p.Alpha, "take", "medevac")
@@ -88,9 +87,14 @@ func TestAFinishedMedevacStaysQuietUntilItIsEdited(t *testing.T) {
 			t.Errorf("the last hour has %+v, want one report with both takers", recent.Reports)
 		}
 
-		m, err := p.Bravo.API.Message(p.Step(), finished.ID)
-		p.Must(err)
-		p.Must(p.Bravo.API.Do(p.Step(), "POST", "/v1/messages/"+m.ID+"/edit", wire.NewWords{Text: m.Words() + "\nthree more"}, new(any)))
+		t.Log("a report that was typed asks for no acknowledgement, and so can be edited")
+		const text = "MEDEVAC REPORT\nLocation: RP\nTime: now"
+		var m wire.Message
+		p.Must(p.Bravo.API.Do(p.Step(), "POST", "/v1/messages", wire.NewText{Draft: wire.Draft{To: "carol", Precedence: "flash"}, Text: text}, &m))
+		p.sounds(p.Charlie, "FLASH")
+		p.run(p.Bravo, "form", "done", m.ID)
+		p.sounds(p.Charlie, "")
+		p.Must(p.Bravo.API.Do(p.Step(), "POST", "/v1/messages/"+m.ID+"/edit", wire.NewWords{Text: text + "\nthree more"}, new(any)))
 		p.sounds(p.Charlie, "FLASH")
 	})
 }
