@@ -94,6 +94,8 @@ func (c company) gridOf(n int) string {
 func TestOnlyStepsThatCountAreDrawnAndEditsAlert(t *testing.T) {
 	alice, bob := rig.Two(t)
 	s := bob.Phone()
+	_, err := alice.API.Login(alice.Ctx, alice.User, scenario.UserPassword)
+	rig.Must(t, err)
 	var report wire.Message
 	rig.Must(t, alice.API.Do(alice.Ctx, "POST", "/v1/messages", wire.NewText{ // one from the form cannot be edited
 		Draft: wire.Draft{To: "bob", Precedence: "flash"}, Text: "MEDEVAC REPORT\nLocation: RP\nTime: now",
