@@ -119,6 +119,7 @@ func (ib *inbox) resendAlarm(ctx context.Context, b bundle.Bundle, m *envelope.O
 	r, _, err := ib.outbox.Send(ctx, Address{To: m.ReportTo, Prec: bundle.Flash, Ttl: ReportLife, Stays: true}, Act{}, func(r *history.Record, _ *history.Tx) error {
 		shelf.Fill(r, plan)
 		r.SentMS, r.Ahead, r.Item.Lead = int64(m.Inner.Sent), 0, 0
+		r.Item.Span = 0 // as in the report, so that the archive recognises the repetition
 		r.Unsure = m.Inner.Unsure
 		r.Ends = ib.Elapsed() + int64(left/time.Second)
 		return nil
