@@ -195,6 +195,10 @@ type Message struct {
 	Urgency  int    // levels of precedence above ROUTINE
 	ClientID string // for a text: the id that the author's TAK client gave it, in a compact encoding
 
+	// Step is set for a text that takes, ends or reopens a report. It may arrive as read, but
+	// clients and feeds still need it.
+	Step bool
+
 	// Symbol is set for a text that is a report with a place. Clients also get it as a mark, with
 	// this event's type, point, details and stale time.
 	Symbol *cot.Event

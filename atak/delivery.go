@@ -119,7 +119,7 @@ func (r *registry) setBaseline(ctx context.Context, u User, now time.Time) error
 	}
 	read := map[string]string{}
 	err := visitHistory(ctx, u, func(m Message) {
-		if key := m.cursorKey(); key != "" && !m.Unread && !m.editedLately(now) {
+		if key := m.cursorKey(); key != "" && !m.isNews(now) && !m.editedLately(now) {
 			read[key] = received
 		}
 	})

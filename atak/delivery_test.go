@@ -90,6 +90,16 @@ func TestWhatWasReadBeforeTheFirstDeviceIsNotOwed(t *testing.T) {
 	b.quiet("what was read", isChat)
 }
 
+// A step of somebody else's report arrives as read.
+func TestTheFirstDeviceGetsTheStepsOfARecentReport(t *testing.T) {
+	n := world(t, "alpha", "bravo")
+	n[0].post(n[1].user.self.In, Message{Kind: Text, Text: "DONE", Step: true})
+	if err := n[1].user.Read(t.Context(), "in1"); err != nil {
+		t.Fatal(err)
+	}
+	n[1].device("ANDROID-bb", "bravo").waitText("DONE")
+}
+
 func TestFilesAreOfferedAFewAtATimeToEachDevice(t *testing.T) {
 	n := world(t, "alpha", "bravo")
 	const files = 2*offerWindow + 1

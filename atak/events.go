@@ -169,6 +169,12 @@ func (m Message) editedLately(now time.Time) bool {
 	return m.Text != "" && now.Sub(m.Edited) < EditTime
 }
 
+// isNews reports whether an incoming message is unread, or a recent step of a report.
+func (m Message) isNews(now time.Time) bool {
+	recentStep := m.Step && now.Sub(m.Sent) < EditTime
+	return !m.Out && (m.Unread || recentStep)
+}
+
 // warnings returns what a reader must see in front of a text.
 func (m Message) warnings() (prefix string) {
 	for _, w := range []string{m.AgeNote, m.Caveat} {

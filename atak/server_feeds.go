@@ -258,7 +258,7 @@ func (s *Server) messageToFeeds(user PersonID, m Message) {
 			continue
 		}
 		e, ok := s.eventOf(m)
-		fresh := m.Unread || m.Out && !m.Delivered
+		fresh := m.isNews(s.cfg.Now()) || (m.Out && !m.Delivered)
 		if m.Kind == Text && m.Text != "" && m.Withheld == "" && fresh && gu.heard.add(m.ID, true) {
 			text := m.warnings() + m.Text
 			e, ok = stream.Say(m.Peer.uid(), m.Peer.Name, feed.ChatID(m.Peer.uid(), m.Sent, text), text).Shifted(s.cfg.aheadOfSystem()), true

@@ -13,6 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/say"
+	"outrider/node/internal/base/reportstep"
 )
 
 // messageOf converts a chat message to the bridge's type.
@@ -52,6 +53,7 @@ func messageOf(m chat.Message) atak.Message {
 		out.Text = "[recalled] Disregard my urgent message of " + m.Sent.UTC().Format("15:04:05") + " UTC."
 	case m.Type == chat.TypeText:
 		out.Kind = atak.Text
+		_, out.Step = reportstep.Parse(m.Text)
 	case m.Type == chat.TypeFile && m.File != nil:
 		out.Kind = atak.Package
 		out.File = fileOf(m)

@@ -11,6 +11,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/items"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/messaging/emergency"
 	"outrider/node/position"
 )
@@ -73,13 +74,15 @@ func (e *Entry) withdrawn() bool {
 
 // isNamedBy reports whether a step is about this SOS. TAK clients use one key for all their alerts,
 // so the step must also name a version of this one. Earlier releases do not state which version
-// was the first, so a step then counts only for the version that it names.
+// was the first, so a step then counts only for the version that it names. A reopening
+// also counts if it has overtaken its version.
 func (e *Entry) isNamedBy(s step) bool {
 	return strings.HasPrefix(e.ID, s.Emergency) && slices.ContainsFunc(e.copies, func(p items.Personal) bool {
 		first := p.Version
 		if p.Stated || emergency.IsSingleUse(p.Key) {
 			first = p.First
 		}
-		return p.In == s.In && first <= s.Version && s.Version <= p.Version
+		arrived := s.Version <= p.Version
+		return p.In == s.In && first <= s.Version && (arrived || s.Kind == reportstep.Reopened)
 	})
 }

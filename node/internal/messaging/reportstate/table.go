@@ -87,7 +87,8 @@ func (e *Entry) stillMatters(ctx context.Context, items chat.Items) bool {
 }
 
 // entry returns the entry of a report, a repetition, a step or an SOS, or nil. It reads no other
-// reports, and waits for the index after a login only if the entry is not in it yet.
+// reports, and waits for the index after a login only if the entry is not in it yet or is an
+// SOS, whose steps can be older than its newest version.
 func (s Service) entry(ctx context.Context, c httpd.Caller, id chat.MessageID) (*Entry, error) {
 	session, ok := s.Session(c.User)
 	if !ok {
@@ -95,7 +96,8 @@ func (s Service) entry(ctx context.Context, c httpd.Caller, id chat.MessageID) (
 	}
 	hurried, partial := users.AllowPartial(ctx, session)
 	t, err := s.load(hurried, c, users.ReportQuery{ID: id})
-	if err == nil && partial && t.Find(id.String()) == nil {
+	e := t.Find(id.String())
+	if err == nil && partial && (e == nil || e.Report == nil) {
 		t, err = s.load(ctx, c, users.ReportQuery{ID: id})
 	}
 	return t.Find(id.String()), err

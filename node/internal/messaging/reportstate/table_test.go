@@ -60,6 +60,14 @@ func TestAnUnseenEditIsNeverQuiet(t *testing.T) {
 	}
 }
 
+func TestAReopeningCountsBeforeItsVersionArrives(t *testing.T) {
+	p := items.Personal{Item: chat.Item{Key: "ANDROID-1-9-1-1", Version: 10}, First: 10, Stated: true}
+	e := &Entry{ReportRow: wire.ReportRow{ID: "mfrggzdfmfrggzdf"}, copies: []items.Personal{p}}
+	if !e.isNamedBy(step{Step: reportstep.Step{Kind: reportstep.Reopened, Emergency: "mfrggzdf", Version: 20}}) {
+		t.Error("the reopening does not count; want it to, so that the SOS sounds again")
+	}
+}
+
 func TestAStepCountsOnlyForItsOwnSOS(t *testing.T) {
 	const takKey = "ANDROID-1-9-1-1"
 	for _, c := range []struct {
