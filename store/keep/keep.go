@@ -12,6 +12,8 @@
 // edit by a program that does not update the copy: an edit gives NAME a new time, and then NAME
 // wins.
 //
+// Calls for one path may overlap within a process, if they spell the path alike.
+//
 // A Shelf is the quarantine, the directory that keeps the contents of damaged files.
 package keep
 
@@ -38,6 +40,11 @@ var ErrDamaged = errors.New("damaged")
 // Write atomically replaces a file and its copy. Unless it returns nil, the file may still have
 // its old contents.
 func Write(path string, data []byte) error {
+	defer lockPath(path)()
+	return write(path, data)
+}
+
+func write(path string, data []byte) error {
 	p, err := writeBeside(path, data, 0o600)
 	if err != nil {
 		return err
@@ -72,6 +79,7 @@ func writeCopy(path, tmp string, data []byte) error {
 // Witness updates the copy of a file that another program or a person writes. [Look] can then
 // distinguish their edits from disk damage.
 func Witness(path string) error {
+	defer lockPath(path)()
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -89,6 +97,7 @@ func Witness(path string) error {
 
 // Remove removes a file and its copy. A missing file is not an error.
 func Remove(path string) error {
+	defer lockPath(path)()
 	for _, name := range []string{path + Ext, path} { // a copy alone would bring the file back
 		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -186,6 +195,11 @@ const (
 // restored, it wraps ErrDamaged, and Look returns the file's damaged bytes if they are
 // readable.
 func Look(path string, check func([]byte) error) ([]byte, Verdict, error) {
+	defer lockPath(path)()
+	return look(path, check)
+}
+
+func look(path string, check func([]byte) error) ([]byte, Verdict, error) {
 	data, fileErr := os.ReadFile(path)
 	t := readCopy(path)
 	switch {
@@ -222,7 +236,8 @@ func Look(path string, check func([]byte) error) ([]byte, Verdict, error) {
 // Read is like Look, but also repairs: it quarantines damaged bytes in shelf, which may be nil,
 // and rewrites the file and its copy. A failure to write does not fail the read.
 func Read(path string, check func([]byte) error, shelf *Shelf) ([]byte, Verdict, error) {
-	data, v, err := Look(path, check)
+	defer lockPath(path)()
+	data, v, err := look(path, check)
 	if err != nil || v == Sound {
 		return data, v, err
 	}
@@ -238,6 +253,6 @@ func Read(path string, check func([]byte) error, shelf *Shelf) ([]byte, Verdict,
 	case Mirror:
 		shelf.Note(path+Ext, "was damaged, and was written anew from the file beside it")
 	}
-	_ = Write(path, data) // after a failure, the next Read tries again
+	_ = write(path, data) // after a failure, the next Read tries again
 	return data, v, nil
 }

@@ -10,11 +10,12 @@ import (
 )
 
 // Replace replaces a file atomically and durably: a power cut leaves the old bytes or
-// the new ones. Only its owner can read the file. Calls for one path must not overlap.
+// the new ones. Only its owner can read the file.
 func Replace(path string, data []byte) error { return ReplaceMode(path, data, 0o600) }
 
 // ReplaceMode is Replace with other permissions, before the umask.
 func ReplaceMode(path string, data []byte, perm fs.FileMode) error {
+	defer lockPath(path)()
 	p, err := writeBeside(path, data, perm)
 	if err != nil {
 		return err

@@ -22,7 +22,8 @@ const lastExt = ".last"
 // Flash memory keeps old blocks for a while despite overwriting, so the caller should also make
 // the old contents useless.
 func Supersede(path string, data []byte, shelf *Shelf) error {
-	if err := Finish(path); err != nil {
+	defer lockPath(path)()
+	if err := finish(path); err != nil {
 		return err
 	}
 	var heldOpen []*os.File
@@ -42,25 +43,31 @@ func Supersede(path string, data []byte, shelf *Shelf) error {
 		}
 		heldOpen = append(heldOpen, f)
 	}
-	if err := Write(path, data); err != nil {
-		return errors.Join(err, Finish(path))
+	if err := write(path, data); err != nil {
+		return errors.Join(err, finish(path))
 	}
 	var err error
 	for _, f := range heldOpen {
 		err = errors.Join(err, overwriteWithZeros(f))
 	}
-	return errors.Join(err, Finish(path), shelf.Wipe(path))
+	return errors.Join(err, finish(path), shelf.Wipe(path))
 }
 
 // Finish overwrites the old files that an interrupted Supersede left behind.
 func Finish(path string) error {
+	defer lockPath(path)()
+	return finish(path)
+}
+
+func finish(path string) error {
 	return errors.Join(wipeUnless(path+lastExt, path), wipeUnless(path+Ext+lastExt, path+Ext))
 }
 
 // Erase overwrites and removes a file, its copy, and their quarantined copies. A missing file
 // is not an error.
 func Erase(path string, shelf *Shelf) error {
-	err := Finish(path)
+	defer lockPath(path)()
+	err := finish(path)
 	for _, name := range []string{path + Ext, path} { // a copy alone would bring the file back
 		err = errors.Join(err, Wipe(name))
 	}
