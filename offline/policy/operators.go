@@ -32,8 +32,8 @@ type Operator struct {
 	_     struct{} `cbor:",toarray"`
 	User  identity.UserID
 	Reach Reach
-	// Number orders the decisions about a user. It is the Unix time of the decision, raised if
-	// necessary above the number of the decision that it replaces.
+	// Number orders the decisions about a user. It is above that of the decision that it replaces,
+	// and depends on no clock.
 	Number uint64
 }
 
@@ -62,18 +62,24 @@ func findOperator(list []Operator, user identity.UserID) (at int, listed bool) {
 	return slices.BinarySearchFunc(list, user, func(o Operator, user identity.UserID) int { return o.User.Compare(user) })
 }
 
-// SetReach records a decision in a version of the [OperatorList]. Set c.NotBefore first.
+// removalStep is how far NoNode raises a user's number; any other reach raises it by 1. A removal
+// therefore outranks a whole series of grants that another admin made without knowing of it.
+const removalStep = 1 << 16
+
+// SetReach records a decision in a version of the [OperatorList].
 func (c *Config) SetReach(user identity.UserID, reach Reach) {
-	next := Operator{User: user, Reach: reach, Number: uint64(max(0, c.NotBefore.Unix()))}
 	list := slices.Clone(c.Operators)
 	at, listed := findOperator(list, user)
 	if !listed {
-		c.Operators = slices.Insert(list, at, next)
-		return
+		list = slices.Insert(list, at, Operator{User: user})
+	}
+	step := uint64(1)
+	if reach == NoNode {
+		step = removalStep
 	}
 	old := list[at].Number
-	next.Number = max(next.Number, old, old+1) // the sum overflows only after a forged number
-	list[at] = next
+	list[at].Reach = reach
+	list[at].Number = max(old, old+step) // the sum overflows only after a forged number
 	c.Operators = list
 }
 

@@ -54,10 +54,30 @@ func TestALimitedAdminChoosesNoOperator(t *testing.T) {
 	}
 }
 
-func TestOfSimultaneousDecisionsTheStricterWins(t *testing.T) {
-	versions := []Version{decide(t, adminA, nil, 0, user(1), AnyNode), decide(t, adminB, nil, 0, user(1), NoNode)}
-	if got := Judge(versions).Reach(user(1)); got != NoNode {
-		t.Errorf("reach = %d, want %d", got, NoNode)
+// Two admins who cannot reach each other decide about one person. The second one's clock is a day fast.
+func TestOfConcurrentDecisionsTheStricterWins(t *testing.T) {
+	for _, c := range []struct {
+		common, first, second []Reach
+		want                  Reach
+	}{
+		{nil, []Reach{NoNode}, []Reach{AnyNode}, NoNode},
+		{nil, []Reach{InvitedNode}, []Reach{AnyNode}, InvitedNode},
+		{nil, []Reach{NoNode}, []Reach{AnyNode, InvitedNode, AnyNode}, NoNode},
+		{[]Reach{AnyNode}, []Reach{NoNode}, []Reach{AnyNode, AnyNode}, NoNode},
+		{[]Reach{NoNode}, []Reach{NoNode}, []Reach{AnyNode}, NoNode},
+		{[]Reach{NoNode}, nil, []Reach{AnyNode}, AnyNode},
+	} {
+		series := func(admin identity.PrivateKey, known []Version, skew time.Duration, reaches []Reach) []Version {
+			for _, reach := range reaches {
+				known = []Version{decide(t, admin, known, skew, user(1), reach)}
+			}
+			return known
+		}
+		common := series(adminA, nil, 0, c.common)
+		merged := slices.Concat(series(adminA, common, 0, c.first), series(adminB, common, 24*time.Hour, c.second))
+		if got := Judge(merged).Reach(user(1)); got != c.want {
+			t.Errorf("after %v, one admin decides %v and the other %v: reach = %d, want %d", c.common, c.first, c.second, got, c.want)
+		}
 	}
 }
 
