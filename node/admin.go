@@ -32,6 +32,9 @@ func (n *member) adminDeps() admin.Deps {
 		NameOfNode: func(id identity.NodeID) string { return n.people.NodeName(id) },
 		NameGiven:  func(id identity.NodeID) string { return n.fleet.GivenName(id) },
 		Unlocked:   n.unlocked, DeviceTime: n.clock.Latest, RenewalTime: n.clock.LatestSeconded,
+		ReinviteOperator: func(a home.Signer, user identity.UserID, granted bool) (bool, error) {
+			return n.policies().ReinviteOperator(a, user, granted)
+		},
 	}
 }
 

@@ -212,3 +212,35 @@ func TestConvertingTheGroupOfOperators(t *testing.T) {
 	wait.Until(t, "the right by the list", func() bool { return errorCode(c.call("GET /v1/this-node", nil)) == "" })
 	admin.wants(t, "not_found", operatorsRoute, wire.OperatorChange{Convert: list.Convertible, DryRun: true})
 }
+
+func TestNewKeysForAnOperator(t *testing.T) {
+	t.Parallel()
+	b := newBotNode(t)
+	admin := logInAs(t, b.server, persona{kind: httpd.Operator})
+	listed := func() string {
+		var list wire.Operators
+		admin.must(t, "GET /v1/network/operators", nil, &list)
+		at := slices.IndexFunc(list.Operators, func(o wire.Operator) bool { return o.Name == "Echo" })
+		if at < 0 {
+			return ""
+		}
+		return list.Operators[at].Operates
+	}
+	reinvite := func(what string, noOperate, want bool) {
+		t.Helper()
+		var v wire.AddedUser
+		admin.must(t, "POST /v1/network/users", wire.NewUser{Name: "Echo", Again: true, NoOperate: noOperate, Addrs: []string{"127.0.0.1:9"}, AdminPassword: adminPassword}, &v)
+		if v.Operates != want {
+			t.Errorf("%s: operates = %v, want %v", what, v.Operates, want)
+		}
+	}
+	reinvite("a password reset of a member", true, false)
+	b.setOperates("Echo", wire.OperatesAny)
+	wait.Until(t, "the right", func() bool { return listed() == wire.OperatesAny })
+	reinvite("a password reset of an operator", true, true)
+
+	admin.must(t, "POST /v1/network/revocations", wire.AdminCall{Kind: "user", Who: "Echo", AdminPassword: adminPassword}, nil)
+	reinvite("a revoked operator, without the grant", true, false)
+	wait.Until(t, "the removal", func() bool { return listed() == wire.OperatesNone })
+	reinvite("a removed operator, with the grant", false, false)
+}

@@ -46,7 +46,7 @@ func (o *Office) rekeyRequest(u *NewUser) (UserRequest, error) {
 	for _, gone := range o.Roster.Gone(found[0].String()) {
 		u.Name = gone.Name
 	}
-	return UserRequest{User: found[0], Generation: o.lastGeneration(found[0]) + 1}, nil
+	return UserRequest{User: found[0], Generation: o.lastGeneration(found[0]) + 1, reinviteOperator: o.ReinviteOperator}, nil
 }
 
 // holders returns the user with the given id, or the users who have the given name.

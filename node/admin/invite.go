@@ -47,6 +47,8 @@ type UserRequest struct {
 
 	// Roster is checked for names that are taken. If it is nil, every name is free.
 	Roster *roster.Roster
+
+	reinviteOperator func(home.Signer, identity.UserID, bool) (bool, error) // see Deps.ReinviteOperator
 }
 
 // A UserLink is a join link with its password, to be given to the new user.
@@ -158,10 +160,23 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	if err != nil {
 		return UserLink{}, err
 	}
+	operates, err := q.settleOperation(a, join)
+	if err != nil {
+		return UserLink{}, err
+	}
 	if err := k.Home.Invited(a.Key, q.User, q.Name, join.Chain()); err != nil {
 		return UserLink{}, err
 	}
-	return UserLink{User: q.User, Name: q.Name, Frame: frame, Password: words, Expires: join.Expiry, Addrs: q.Addrs, Operates: join.GrantsOperation()}, nil
+	return UserLink{User: q.User, Name: q.Name, Frame: frame, Password: words, Expires: join.Expiry, Addrs: q.Addrs, Operates: operates}, nil
+}
+
+// settleOperation reports whether the user will operate the node that is set up with a link. For an
+// existing member, that also depends on the list of node operators, which this may change.
+func (q UserRequest) settleOperation(a home.Signer, join deeplink.Join) (bool, error) {
+	if q.reinviteOperator == nil || q.Guest {
+		return join.GrantsOperation(), nil
+	}
+	return q.reinviteOperator(a, q.User, join.GrantsOperation())
 }
 
 // sealTicket encrypts a join link's content under a generated password, and returns the

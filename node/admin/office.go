@@ -48,6 +48,10 @@ type Deps struct {
 	Unlocked   func(user identity.UserID) bool // reports whether a user's keys are unlocked
 	Pause      time.Duration                   // the short polling interval of Run; 0 means 5 seconds
 
+	// ReinviteOperator is called before an existing member gets a join link. It reports whether they will
+	// operate the node that is set up with it, given whether the link grants that. It may be nil.
+	ReinviteOperator func(a home.Signer, user identity.UserID, granted bool) (operates bool, err error)
+
 	// DeviceTime is the time by which devices are renewed, and RenewalTime that by which users and
 	// nodes are renewed without a password. They may be ahead of Clock.Now, which is their default.
 	DeviceTime, RenewalTime func() time.Time

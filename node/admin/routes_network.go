@@ -97,7 +97,9 @@ func NetworkRoutes(p Provision) (t httpd.Table) {
 			"`operates` says that the user may operate the node that is set up with the link. A full admin's link grants that, " +
 			"unless it is for a guest, is issued with a token, or the request has `no_operate`.\n\n" +
 			"With `again`, the link is for an existing user, by name or id, and replaces that user's unused link. It gives " +
-			"the user new keys after a forgotten password, a lost node or a lost link. Contacts see `key_changed`.",
+			"the user new keys after a forgotten password, a lost node or a lost link. Contacts see `key_changed`. " +
+			"A node operator stays one, and `operates` takes that into account. A revoked operator whose link grants nothing " +
+			"is listed as operating no node.",
 	})
 	t.Handle("POST /v1/network/join", httpd.Operator, r.join).Describe(httpd.Doc{
 		Summary: "Join a network", Request: wire.Join{}, Response: wire.Joined{}, Status: 201,

@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/home"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/warden"
 	"outrider/offline/policy"
@@ -159,24 +160,56 @@ func checkOperatorChange(in wire.OperatorChange) error {
 // draftOperators returns the versions that a change needs. The list comes first, so that an
 // interrupted conversion takes the right from nobody.
 func (d Service) draftOperators(in wire.OperatorChange) (drafts []draft, out wire.ChangedOperators, err error) {
-	issued, err := d.loadIssued()
+	list, err := d.draftList()
 	if err != nil {
 		return nil, out, err
-	}
-	list := draft{from: d.versions(issued, policy.OperatorList)}
-	base := policy.Base(list.from)
-	if base.Sequence > 0 && !base.Withdrawn {
-		return nil, out, &chat.Plain{Text: "a security group has the reserved name " + policy.OperatorList + "; withdraw it first", Is: chat.ErrState}
-	}
-	list.config = policy.Config{
-		Group: policy.OperatorList, Sequence: d.highestSequence(issued, policy.OperatorList) + 1, NotBefore: d.Clock.Now(),
-		Pushed: true, Withdrawn: true, Switches: policy.Allowed, Operators: base.Operators,
 	}
 	if in.Convert != "" {
 		return d.draftConversion(list, in.Convert)
 	}
 	out, err = d.setReach(&list.config, in.Names, reaches[in.Operates])
 	return []draft{list}, out, err
+}
+
+// draftList returns the next version of the list of node operators, with the decisions known here.
+func (d Service) draftList() (list draft, err error) {
+	issued, err := d.loadIssued()
+	if err != nil {
+		return list, err
+	}
+	list.from = d.versions(issued, policy.OperatorList)
+	base := policy.Base(list.from)
+	if base.Sequence > 0 && !base.Withdrawn {
+		return list, &chat.Plain{Text: "a security group has the reserved name " + policy.OperatorList + "; withdraw it first", Is: chat.ErrState}
+	}
+	list.config = policy.Config{
+		Group: policy.OperatorList, Sequence: d.highestSequence(issued, policy.OperatorList) + 1, NotBefore: d.Clock.Now(),
+		Pushed: true, Withdrawn: true, Switches: policy.Allowed, Operators: base.Operators,
+	}
+	return list, nil
+}
+
+// ReinviteOperator reports whether an existing user will operate the node that is set up with a new
+// invitation, given whether the invitation grants that. If it does not, a revoked user is first
+// removed as an operator, so that the new keys do not bring back a right that ended with the old ones.
+func (d Service) ReinviteOperator(admin home.Signer, user identity.UserID, granted bool) (operates bool, err error) {
+	st := d.Rules.State()
+	if granted {
+		return st.Reach(user) != policy.NoNode, nil
+	}
+	st.InvitedOperator = identity.UserID{}
+	operates = st.MayOperate(user)
+	keepsOldNode := st.Reach(user) == policy.InvitedNode && len(d.invitedNodes()[user]) > 0
+	hadRight := operates || keepsOldNode
+	if !hadRight || !d.Roster.Revoked(user) || limited(admin.Cert) {
+		return operates, nil
+	}
+	list, err := d.draftList()
+	if err != nil {
+		return false, err
+	}
+	list.config.SetReach(user, policy.NoNode)
+	return false, d.pushAll([]draft{list}, admin)
 }
 
 // setReach gives the named users a reach in list, and describes the result.

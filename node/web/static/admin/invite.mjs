@@ -33,7 +33,7 @@ function linkOptions() {
     addressField: more,
     operateField: operate.el,
     /** @type {(path: string, body: object) => Promise<any>} */
-    issue: (path, body) => act(path, { ...body, no_operate: !operate.input.checked, ttl_s: Number(days.value()), addrs: address.value.split(/[\s,]+/).filter(Boolean) }).catch((cause) => {
+    issue: (path, body) => act(path, { no_operate: !operate.input.checked, ...body, ttl_s: Number(days.value()), addrs: address.value.split(/[\s,]+/).filter(Boolean) }).catch((cause) => {
       if (is(cause, 'loopback')) more.open = true;
       throw cause;
     }),
@@ -104,7 +104,7 @@ export function inviteAgain(p) {
 
 /**
  * Shows the dialog that resets a user's password. A user of this node gets a setup code. A guest,
- * or a user of another node, gets a join link for that user's node to accept.
+ * or a user of another node, gets a join link for that user's node to accept. It grants no operation.
  * @param {import('./people.mjs').Person} p
  */
 export function resetPassword(p) {
@@ -116,7 +116,7 @@ export function resetPassword(p) {
     } catch (cause) {
       if (!is(cause, 'exists')) throw cause;
     }
-    return showLink(dialog, await link.issue('/network/users', { name: p.user_id, roles: p.guest ? ['guest'] : [], again: true }));
+    return showLink(dialog, await link.issue('/network/users', { name: p.user_id, roles: p.guest ? ['guest'] : [], again: true, no_operate: true }));
   }));
 }
 
