@@ -211,6 +211,13 @@ func TestConvertingTheGroupOfOperators(t *testing.T) {
 	})
 	wait.Until(t, "the right by the list", func() bool { return errorCode(c.call("GET /v1/this-node", nil)) == "" })
 	admin.wants(t, "not_found", operatorsRoute, wire.OperatorChange{Convert: list.Convertible, DryRun: true})
+
+	issue(wire.NewConfig{Group: "node-operators", Back: new(uint64)})
+	var left wire.IssuedConfig
+	admin.must(t, "POST /v1/configs", wire.NewConfig{Group: "node-operators", Remove: []string{"Echo"}, Push: true, DryRun: true}, &left)
+	if want := "Echo will still operate any node, until you run outrider node operator reset."; !slices.Contains(left.Sentences, want) {
+		t.Errorf("leaving the restored group: preview = %q, want it to have %q", left.Sentences, want)
+	}
 }
 
 func TestNewKeysForAnOperator(t *testing.T) {
@@ -243,4 +250,22 @@ func TestNewKeysForAnOperator(t *testing.T) {
 	reinvite("a revoked operator, without the grant", true, false)
 	wait.Until(t, "the removal", func() bool { return listed() == wire.OperatesNone })
 	reinvite("a removed operator, with the grant", false, false)
+}
+
+// A script for release 4 adds people to the group that setup made then.
+func TestAddingToTheFormerGroupMakesAnOperator(t *testing.T) {
+	t.Parallel()
+	b := newBotNode(t)
+	c, admin := b.owner(), logInAs(t, b.server, persona{kind: httpd.Operator})
+	add := wire.NewConfig{Group: "node-operators", Add: []string{"Echo"}, Push: true, DryRun: true, AdminPassword: adminPassword}
+	var preview wire.IssuedConfig
+	admin.must(t, "POST /v1/configs", add, &preview)
+	if got := preview.Settings["may-operate"]; got != "" {
+		t.Errorf("in a network without operators: may-operate = %q, want it unset", got)
+	}
+
+	b.setOperates(aliceName, wire.OperatesAny) // as setup does
+	add.DryRun = false
+	admin.must(t, "POST /v1/configs", add, nil)
+	wait.Until(t, "the right", func() bool { return errorCode(c.call("GET /v1/this-node", nil)) == "" })
 }

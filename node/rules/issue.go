@@ -264,6 +264,9 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 		c.Switches.ReleaseKey = ""        // and this one
 		c.Switches.RequireLock = false    // that of "default" applies to all groups
 	}
+	if !known && d.standsInForList(issued, q.Group) {
+		c.Switches.MayOperate = true
+	}
 	if q.Back != nil {
 		old, err := earlierVersion(append(d.versionsOfOtherAdmins(issued), issued.versions()...), q.Group, *q.Back, highest)
 		if err != nil {

@@ -212,6 +212,16 @@ func (d Service) ReinviteOperator(admin home.Signer, user identity.UserID, grant
 	return false, d.pushAll([]draft{list}, admin)
 }
 
+// standsInForList reports whether a new security group begins with the option may-operate. Release 4
+// made the former group during setup, so scripts add people to it and expect them to operate.
+func (d Service) standsInForList(issued issuedFile, group string) bool {
+	if group != formerOperatorGroup {
+		return false
+	}
+	list := policy.Base(d.versions(issued, policy.OperatorList)).Operators
+	return slices.ContainsFunc(list, func(o policy.Operator) bool { return o.Reach == policy.AnyNode })
+}
+
 // setReach gives the named users a reach in list, and describes the result.
 func (d Service) setReach(list *policy.Config, names []string, reach policy.Reach) (out wire.ChangedOperators, err error) {
 	var notes []string

@@ -75,6 +75,9 @@ func (d Service) userChanges(before, after policy.State, c policy.Config) (chang
 			changes.add("into group "+c.Group, name)
 		case wasMember && !isMember:
 			changes.add("out of group "+c.Group, name)
+			if before.Reach(id) == policy.AnyNode && slices.Contains(operatingGroups(before, id), c.Group) {
+				changes.add("will still operate any node, until you run outrider node operator reset", name)
+			}
 		}
 		for _, what := range policy.Changes(before, after, id) {
 			changes.add(what, name)
