@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,6 +56,11 @@ func TestReportsFollowThePolicyOnPositions(t *testing.T) {
 		m := report(echo, "MEDEVAC", false)
 		if got := strings.Contains(m.Words(), grid); got != c.markerGrid {
 			t.Errorf("with %v, the report of a marker has its grid: %v, want %v: %q", settings, got, c.markerGrid, m.Words())
+		}
+		var found wire.Found
+		echo.must(t, "GET /v1/search?q="+grid, nil, &found)
+		if got := slices.ContainsFunc(found.Messages, func(hit wire.Message) bool { return hit.ID == m.ID }); got != c.markerGrid {
+			t.Errorf("with %v, a search for the grid finds the report of a marker: %v, want %v", settings, got, c.markerGrid)
 		}
 		if own := report(alice, "MEDEVAC", true); !strings.Contains(own.Words(), grid) {
 			t.Errorf("with %v, its author got %q, want the grid", settings, own.Words())

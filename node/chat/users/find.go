@@ -425,7 +425,7 @@ func (f *finder) Search(ctx context.Context, s chat.Search) (found []chat.Messag
 		for _, r := range rows {
 			unopened := r.Burn > 0 && !r.Out && !r.Read // finding it would reveal its content without starting the burn timer
 			switch {
-			case unopened || !f.contentVisible(r) || !q.Matches(searchText(r)):
+			case unopened || !f.contentVisible(r) || !q.Matches(f.readableText(r)):
 			case len(found) == s.Limit:
 				next = hits[slices.Index(ids, found[len(found)-1].ID)].String()
 				return errEnough
@@ -439,6 +439,14 @@ func (f *finder) Search(ctx context.Context, s chat.Search) (found []chat.Messag
 		return nil, "", err
 	}
 	return found, next, nil
+}
+
+// readableText is searchText without a position that a policy hides, so that no query can probe it.
+func (f *finder) readableText(r *history.Record) string {
+	if words, _ := f.rules.Words(r); words != "" {
+		return words
+	}
+	return searchText(r)
 }
 
 // hits are the messages that may match, the newest first.
