@@ -135,10 +135,31 @@ func (s Recorder) policyEvents(st policy.State, now time.Time) (out []*complianc
 		out = append(out, stateEvent(now, title, e, "version", "forbids", "reader", "rooms", "made", "issuer"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(st.Withdrawn)) {
-		if !slices.ContainsFunc(st.Groups, func(g policy.Group) bool { return g.Group == name }) {
+		switch {
+		case slices.ContainsFunc(st.Groups, func(g policy.Group) bool { return g.Group == name }):
+		case name == policy.OperatorList: // its versions are only marked as withdrawn
+			out = append(out, s.operatorsEvent(st, now))
+		default:
 			e := compliance.Event{Kind: compliance.EventPolicy, Subject: name, Facts: map[string]string{"version": fmt.Sprint(st.Withdrawn[name]), "state": "withdrawn"}}
 			out = append(out, stateEvent(now, "policy of "+name+" is withdrawn", e, "version"))
 		}
 	}
 	return out
+}
+
+// operatorsEvent returns the state of the list of node operators.
+func (s Recorder) operatorsEvent(st policy.State, now time.Time) *compliance.Record {
+	var anyNode, noNode []identity.UserID
+	for _, o := range st.Operators {
+		if o.Reach == policy.AnyNode {
+			anyNode = append(anyNode, o.User)
+		} else if o.Reach != policy.InvitedNode {
+			noNode = append(noNode, o.User)
+		}
+	}
+	e := compliance.Event{Kind: compliance.EventPolicy, Subject: policy.OperatorList, People: s.withNames(slices.Concat(anyNode, noNode)...), Facts: map[string]string{
+		"version": fmt.Sprint(st.Withdrawn[policy.OperatorList]), "state": "in force",
+		"any node": joinNames(s.withNames(anyNode...)), "no node": joinNames(s.withNames(noNode...)),
+	}}
+	return stateEvent(now, "list of node operators", e, "version", "any node", "no node")
 }

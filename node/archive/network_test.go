@@ -55,6 +55,16 @@ func TestPeopleAndPoliciesInWords(t *testing.T) {
 	}
 }
 
+func TestOperatorsAreNoWithdrawnPolicy(t *testing.T) {
+	st := policy.State{Withdrawn: map[string]uint64{policy.OperatorList: 3}, Operators: []policy.Operator{
+		{User: identity.UserID{6}, Reach: policy.AnyNode}, {User: identity.UserID{7}, Reach: policy.NoNode}, {User: identity.UserID{8}, Reach: policy.InvitedNode},
+	}}
+	rs := Recorder{People: few{}}.policyEvents(st, said)
+	if want := "list of node operators; version 3; any node lindqvist; no node mora"; len(rs) != 1 || rs[0].Message != want {
+		t.Errorf("got %+v, want one record %q", rs, want)
+	}
+}
+
 type bookOf struct {
 	chat.Logbook
 	ever bool
