@@ -138,6 +138,18 @@ func TestATextThatHasLeftIsNotCalledUnsent(t *testing.T) {
 	}
 }
 
+func TestAnEditedTextThatHasLeftIsNotCalledUnsent(t *testing.T) {
+	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+		n.receive(Message{ID: "1", Peer: alice.UID, Text: "[COMMAND] unanswered"})
+		hq.stay(moment)
+		expect(t, hq.lines(), 1, "unanswered", digest("1"))
+		n.change("unanswered", func(m *Message) { m.Text, m.Version = "[NOBODY] edited", "2" })
+		hq.stay(time.Minute)
+		expect(t, n.lines(), 1, "may have reached the server")
+		expect(t, n.lines(), 0, "was not forwarded")
+	})
+}
+
 func TestFilesWaitAndAreVerified(t *testing.T) {
 	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
 		for hash, body := range map[string]string{hashOf("orders"): "orders", hashOf("map"): "other bytes"} {

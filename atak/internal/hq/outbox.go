@@ -27,8 +27,14 @@ type outgoing struct {
 	tried    time.Time
 	transfer transfer
 	uploaded *share
-	// inherited: it was in the history at the start, so an earlier run may have sent it.
+	// inherited: an earlier run may have sent it, or a version before an edit may have left.
 	inherited bool
+}
+
+// mayHaveLeft reports whether the server may have this message or an earlier version of it.
+func (o *outgoing) mayHaveLeft() bool {
+	uploaded := o.uploaded != nil && o.Failed == ""
+	return o.inherited || uploaded || !o.tried.IsZero()
 }
 
 // fate says how far a message has got that gets no further attempt. Its author must not take
@@ -37,7 +43,7 @@ func (o *outgoing) fate() string {
 	switch {
 	case !o.tried.IsZero():
 		return "was sent to the server, but is unconfirmed and will not be repeated"
-	case o.inherited || o.uploaded != nil && o.Failed == "":
+	case o.mayHaveLeft():
 		return "may have reached the server, but is unconfirmed and will not be repeated"
 	}
 	return "was not forwarded"
@@ -66,7 +72,7 @@ type outbox struct {
 
 	pending  map[string]*outgoing // by message id
 	overflow bool                 // the history has messages that did not fit
-	scanned  bool                 // the history has been read once
+	scanned  bool                 // all that was in the history at the start has been queued
 }
 
 // scan finds the waiting messages in the history, and forgets those that have left it.
@@ -78,7 +84,7 @@ func (ob *outbox) scan(ctx context.Context) error {
 		ob.add(m)
 	})
 	if err == nil {
-		ob.scanned = true
+		ob.scanned = ob.scanned || !ob.overflow
 		ob.settled.delete(slices.Collect(maps.Keys(gone))...)
 	}
 	return err
@@ -107,7 +113,8 @@ func (ob *outbox) add(m Message) bool {
 	}
 	ob.drop(m.ID)
 	m.Text = ""
-	ob.pending[m.ID] = &outgoing{Message: m, to: to, key: key, inherited: !ob.scanned}
+	editedAfterLeaving := old != nil && old.mayHaveLeft()
+	ob.pending[m.ID] = &outgoing{Message: m, to: to, key: key, inherited: !ob.scanned || editedAfterLeaving}
 	return true
 }
 
