@@ -93,6 +93,9 @@ func TestEveryRouteAsEveryCaller(t *testing.T) {
 	}
 }
 
+// onlyPublicNames matches the login screen of a network whose admins have published nothing.
+var onlyPublicNames = regexp.MustCompile(`^{"network":"[^"]+","node":"[0-9a-z]+"}\s*$`)
+
 // accessCodes are the errors with which a caller is turned away.
 var accessCodes = []string{"no_session", "operator_only", "not_allowed", "policy", "revoked"}
 
@@ -121,8 +124,8 @@ func walkAPI(t *testing.T, server *api.Server, spec *apiSpec, p persona) {
 		if w.Code >= 400 || strings.HasPrefix(route.Pattern, "OPTIONS ") {
 			continue
 		}
-		emptyLogin := route.Pattern == "GET /v1/login" && strings.TrimSpace(w.Body.String()) == "{}" // has only what an admin publishes
-		if p.kind == httpd.Anonymous && !emptyLogin {
+		bareLogin := route.Pattern == "GET /v1/login" && onlyPublicNames.MatchString(w.Body.String())
+		if p.kind == httpd.Anonymous && !bareLogin {
 			t.Errorf("%s succeeds without any secret", route.Pattern)
 		}
 		if !strings.HasPrefix(route.Pattern, "GET ") { // it may have ended the session

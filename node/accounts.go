@@ -23,7 +23,8 @@ import (
 func (n *member) newGuard() *access.Guard {
 	return access.New(access.Deps{
 		Home: n.home, Roster: n.roster, Policies: n.rules, Now: n.clock.Now, Log: n.log, Published: n.control.PublishSoon,
-		Close: func(user identity.UserID) { n.chat.Lock(user); n.bridge.Drop(user) },
+		GivenName: func(id identity.NodeID) string { return n.fleet.GivenName(id) },
+		Close:     func(user identity.UserID) { n.chat.Lock(user); n.bridge.Drop(user) },
 		SignOut: func(user identity.UserID) error {
 			_, err := credentials.SignOut(n.credentialSources(), user)
 			return err

@@ -80,9 +80,20 @@ func (s *Server) start(pageLock time.Duration) {
 			http.Error(w, `{"error":{"code":"policy"}}`, http.StatusForbidden)
 			return
 		}
+		if r.URL.Path == "/v1/login" { // its route is internal to the node
+			s.serveLoginScreen(w)
+			return
+		}
 		served.ServeHTTP(w, r)
 	})
 	s.running.Store(p)
+}
+
+func (s *Server) serveLoginScreen(w http.ResponseWriter) {
+	status := s.node.State().Status
+	screen := wire.LoginScreen{Node: status.Name, Network: status.NetworkName}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(screen) // a browser that is gone needs no answer
 }
 
 // serve handles a request. If the browser reports an idle time of at least pageLock, because

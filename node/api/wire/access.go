@@ -8,6 +8,9 @@ type LoginScreen struct {
 
 	NoPhones bool `json:"no_phones,omitempty"` // the group default forbids remembered browsers
 	Visits   bool `json:"visits,omitempty"`    // users of other nodes can log in
+
+	Network string `json:"network,omitempty"` // its name
+	Node    string `json:"node,omitempty"`    // the name that an admin gave it, or the start of its id
 }
 
 // A Suspension is the body of POST /v1/admin/suspend and /v1/admin/resume.

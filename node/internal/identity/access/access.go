@@ -60,6 +60,7 @@ type Deps struct {
 	SignOut   func(identity.UserID) error                     // ends the credentials that hold a copy of the keys
 	EndAll    func(user identity.UserID, recovery bool) error // see credentials.EndAll
 	Published func()                                          // Home has something for the mesh
+	GivenName func(identity.NodeID) string                    // the name that an admin gave a node, or ""
 }
 
 // A Guard implements users.Guard. It is safe for concurrent use.

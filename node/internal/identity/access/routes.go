@@ -1,10 +1,12 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
 
+	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/offline/invite"
@@ -18,7 +20,8 @@ func Routes(g *Guard, suspend func(ctx context.Context, q wire.Suspension, suspe
 		Summary: "Get the content of the login screen", Response: wire.LoginScreen{},
 		Text: "Returns `text` (the paragraphs of the login screen), `logo` (whether there is a PNG logo), `sso` (whether " +
 			"there is single sign-on), `no_phones` (whether the group `default` forbids remembered browsers) and " +
-			"`visits` (whether users of other nodes can log in).",
+			"`visits` (whether users of other nodes can log in). `network` is the network's name. `node` is the name that an " +
+			"admin gave this node; without one, or with the preset `opsec`, it is the start of the node's id.",
 	})
 	t.Handle("GET /v1/login/logo", httpd.Public, a.logo).Describe(httpd.Doc{
 		Summary: "Get the logo of the login screen", Response: httpd.MediaType("image/png"),
@@ -42,7 +45,19 @@ type accessRoutes struct {
 
 func (a accessRoutes) screen(*httpd.Request) (any, error) {
 	s := a.guard.Network()
-	return wire.LoginScreen{Text: policy.SplitLines(s.LoginText), Logo: s.LoginLogo != "", SSO: s.SSOProvider != "", NoPhones: s.NoRememberBrowsers || s.Reauthenticate, Visits: s.Visits}, nil
+	return wire.LoginScreen{
+		Text: policy.SplitLines(s.LoginText), Logo: s.LoginLogo != "", SSO: s.SSOProvider != "", NoPhones: s.NoRememberBrowsers || s.Reauthenticate, Visits: s.Visits,
+		Network: a.guard.node.Roster.Root().Name(), Node: a.guard.publicName(),
+	}, nil
+}
+
+// publicName returns this node's name for anybody who reaches it. It never falls back to a user's name.
+func (g *Guard) publicName() string {
+	id := g.node.Home.ID()
+	if g.node.Roster.Root().Preset() == identity.PresetOpsec {
+		return id.Short()
+	}
+	return cmp.Or(g.node.GivenName(id), id.Short())
 }
 
 func (a accessRoutes) logo(w http.ResponseWriter, _ *httpd.Request) error {

@@ -5,7 +5,6 @@ import * as text from '../lib/text.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { discouragePhone, phoneChoice, waitingSOS } from '../lib/myphone.mjs';
-import { state } from '../model.mjs';
 import { button, errorText, onDemand } from './parts.mjs';
 
 export const VISIT_MS = 120000; // the node gives up after 45 s, and then may have to hash the password
@@ -28,7 +27,6 @@ export function login(root, signIn, { again = false, why = '', user = '', unsent
       submit(form, signIn, resolve);
     });
     (user ? form.password : form.name).focus();
-    place(form.where);
     form.branded = brand(form);
   });
 }
@@ -66,20 +64,18 @@ function build({ again, why, user, unsent }) {
 }
 
 /** Says which node and network this is, so that nobody logs in at the wrong box. */
-async function place(el) {
-  const s = await api.status(true).catch(() => null);
-  if (!s) return;
-  state.version ??= s.version ?? null;
+function place(el, { node, network }) {
   const parts = [];
-  if (s.name) parts.push(t('login.node', { name: text.label(s.name, 40) }));
-  if (s.network?.name) parts.push(t('login.network', { name: text.label(s.network.name, 40) }));
+  if (node) parts.push(t('login.node', { name: text.label(node, 40) }));
+  if (network) parts.push(t('login.network', { name: text.label(network, 40) }));
   replace(el, parts.join(' · '));
 }
 
-/** Adds the network's logo, text and single sign-on. */
+/** Adds the names, and the network's logo, text and single sign-on. */
 async function brand(form) {
   const { el, where, submitButton } = form;
-  const { logo, text: lines = [], sso, no_phones: noPhones, visits } = await api.call('GET', '/login', { quiet: true }).catch(() => ({}));
+  const { logo, text: lines = [], sso, no_phones: noPhones, visits, node, network } = await api.call('GET', '/login', { quiet: true }).catch(() => ({}));
+  place(where, { node, network });
   form.visits = visits;
   if (noPhones) discouragePhone(el);
   if (logo || lines.length) where.after(h('div', { id: 'login-notice' }, logo ? h('img', { src: '/v1/login/logo', alt: '' }) : null, lines.map((l) => h('p', { dir: 'auto' }, l))));
