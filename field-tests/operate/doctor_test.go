@@ -268,7 +268,7 @@ func turnedAway(id string, version uint16) func(t *testing.T) {
 // come from a server of the test's. field-tests/core makes core-pin and core-gateway as well,
 // field-tests/compliance archive-folder and archive-broken.
 var inside = []string{"clock-hidden", "clock-disagrees", "clock-provisional", "clock-disputed", "clock-unset", "clock-unsynchronised", "memory-low", "page-certificate-expired", "page-certificate-address", "page-silent",
-	"atak-silent", "position-silent", "peers-silent", "no-peer-yet", "swap-open", "ffmpeg-unconfined", "flash-unencrypted",
+	"atak-silent", "position-silent", "peers-silent", "no-peer-yet", "atak-no-client", "swap-open", "ffmpeg-unconfined", "flash-unencrypted",
 	"channel-full", "channel-jammed", "channel-unmeasured", "channel-unfit-for-speech", "path-saturated", "routed-frames-lost", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "multicast-lost", "subnet-broadcast-lost", "broadcast-lost", "dials-failing", "mtu-black-hole",
 	"radio-down", "radio-discloses", "radio-setup", "radio-budget", "radio-garbled", "radio-alone", "radio-silence", "radio-silence-unsure", // node/doctor/packetradio_test.go, field-tests/radios
 	"core-pin", "core-gateway", "core-service", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",

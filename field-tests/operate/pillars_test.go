@@ -29,7 +29,6 @@ var pillarFaults = map[string]func(t *testing.T){
 		configure(t, b, "allowed_hosts = [\"node7.example\"]\n") // still in the table of the page
 		expect(t, consult(t, b, nil), "calls-page-unprotected", "node7.example")
 	},
-	"atak-no-client":      bridgeFaults("clientless", "", "atak-no-client"),
 	"atak-shares-nothing": bridgeFaults("silent", "share_with = []\n", "atak-shares-nothing"),
 	"atak-old-tls":        bridgeFaults("dated", "tls12 = true\n", "atak-old-tls"),
 	"atak-feed":           feedFaults("unfed", "atak-feed", "planes"),

@@ -16,10 +16,10 @@ func Split(all []Finding) (problems, advice []Finding) {
 }
 
 // ForAdmins returns the findings that belong in a node's report, where each asks for an admin's
-// attention. It leaves out advice, the processor's speed, a TAK bridge that awaits its first
-// client, and silent peers: by the time that a report arrives, its node has had a contact.
+// attention. It leaves out advice, the processor's speed, and silent peers: by the time
+// that a report arrives, its node has had a contact.
 func ForAdmins(all []Finding) []Finding {
 	problems, _ := Split(all)
-	localOnly := []string{"cpu-no-aes", "atak-no-client", "peers-silent"}
+	localOnly := []string{"cpu-no-aes", "peers-silent"}
 	return slices.DeleteFunc(problems, func(f Finding) bool { return slices.Contains(localOnly, f.ID) })
 }

@@ -22,7 +22,7 @@ func TestBeingAloneIsAProblemOnlyAfterLosingPeers(t *testing.T) {
 }
 
 func TestAdminsAreToldWhatNeedsAttention(t *testing.T) {
-	all := []Finding{{ID: "no-peer-yet", Severity: Advice}, {ID: "peers-silent", Severity: Warning}, {ID: "atak-no-client", Severity: Warning}, {ID: "disk-slow", Severity: Warning}, {ID: "clock-unset", Severity: Fault}}
+	all := []Finding{{ID: "no-peer-yet", Severity: Advice}, {ID: "peers-silent", Severity: Warning}, found("atak-no-client"), {ID: "disk-slow", Severity: Warning}, {ID: "clock-unset", Severity: Fault}}
 	if got, want := ids(ForAdmins(all)), []string{"disk-slow", "clock-unset"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

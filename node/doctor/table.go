@@ -151,7 +151,7 @@ var Kinds = []Kind{
 	{"atak-losses", Warning, "The TAK bridge has refused or dropped since the start: {what}.", "The handbook's page on feeds says what each reason means (`outrider help feeds`)."},
 	{"atak-ca-damaged", Fault, "The TAK bridge's CA in {dir} cannot be used.", "Put back a copy of {dir}. Without one, remove that directory, restart the node, and enrol every TAK client again (`outrider atak enroll`)."},
 	{"atak-silent", Fault, "The TAK bridge on {address} does not answer: {why}.", "See the node's log; another program may have the port (`outrider config check`)."},
-	{"atak-no-client", Warning, "The TAK bridge is on, but nobody can connect: no client was enrolled.", "Run `outrider atak enroll NAME`, or `outrider config set atak.enabled false`."},
+	{"atak-no-client", Advice, "The TAK bridge is on, but nobody can connect: no client was enrolled.", "Run `outrider atak enroll NAME`, or `outrider config set atak.enabled false`."},
 	{"atak-shares-nothing", Warning, "The TAK bridge is on, but positions go to nobody.", "Name people, or \"*\" for everybody, in atak.share_with."},
 	{"atak-old-tls", Warning, "The TAK bridge takes TLS 1.2, which shows client certificates to whoever listens.", "Run `outrider config set atak.tls12 false`, unless a client does not support TLS 1.3."},
 }

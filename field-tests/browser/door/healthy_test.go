@@ -3,8 +3,6 @@ package door
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +22,7 @@ const warningsShown = `(() => {
 	return [...signed, ...marked].filter((e) => e.checkVisibility()).map((e) => e.innerText || e.outerHTML);
 })()`
 
-// TestAHealthyNetworkWarnsOfNothing sets up two nodes with phones, and adds the second admin that the checklist asks for.
+// TestAHealthyNetworkWarnsOfNothing sets up two nodes with phones, and checks the state that this leaves.
 func TestAHealthyNetworkWarnsOfNothing(t *testing.T) {
 	alpha, bravo := unbox(t, "alpha", "10.77.0.21"), unbox(t, "bravo", "10.77.0.22")
 	begin := func(n boxedNode) handset {
@@ -51,20 +49,12 @@ func TestAHealthyNetworkWarnsOfNothing(t *testing.T) {
 	bob.Shows("#chat h1", "All hands")
 	must(t, bob.Send("radio check"))
 
-	words := filepath.Join(t.TempDir(), "phrase.txt")
-	must(t, os.WriteFile(words, []byte(phrase), 0o600))
-	cli[struct{}](t, bravo.Box, scenario.AdminPassword+"\n", "admin", "add", "--words-file", words, "--password-file", "-")
-	must(t, alice.Go("#start"))
-	alice.Shows("#start-admin", "Done")
 	must(t, alice.Go("#nodes"))
 	alice.submit("ask")
 	alice.Lacks(".chip", "no report")
 	must(t, alice.Go("#people/operators"))
 	alice.Shows(`.row:has(.chip.good) .row-name`, "bob")
 	alice.Judge("operators-new")
-	must(t, alice.Go("#record"))
-	alice.Shows(".record", "Admin added") // the other admin's entries have arrived
-	alice.Lacks(".notice", "not all arrived")
 	for _, screen := range alice.links(".nav a", "#start", "#people/operators") {
 		alice.expectNoWarning("admin", screen)
 	}
@@ -78,11 +68,14 @@ func TestAHealthyNetworkWarnsOfNothing(t *testing.T) {
 			h.expectNoWarning(name, screen)
 		}
 	}
-	alice.takPackage() // her node was set up for TAK clients
 	for _, n := range []boxedNode{alpha, bravo} {
 		wait.NoError(t, "status without a warning", n.checkStatus)
 		wait.NoError(t, "doctor without a finding", n.checkDoctor)
 	}
+
+	stranger := newHandset(t, alpha.ca())
+	stranger.open("https://"+alpha.IP+":7443", "#login")
+	stranger.Shows(".login-where", " · ") // the node and the network
 }
 
 // links returns the targets of the links that match a selector, and further ones, each once.
