@@ -60,7 +60,7 @@ export function confirmPhrase() {
 function renderAdmins({ admins, root_here: rootHere }) {
   return [
     rootHere ? card(t('admin.root'), notice(t('admin.root.here')), form('root-make', t('admin.root.make'), [], showRecoverySheet)) : null,
-    admins.filter((a) => !a.removed).length < 2 ? notice(t('admin.admins.alone')) : null,
+    admins.filter((a) => !a.removed).length < 2 ? quiet(t('admin.admins.alone')) : null,
     h('ul', { class: 'lines card', id: 'admins' }, admins.map((a) => h('li',
       h('span', h('span', { class: 'strong' }, named(a.name)), ' ', h('code', a.id),
         h('span', { class: 'row-bottom wrap' }, chip(word(`admin.role.${a.role}`, a.role)), a.here ? chip(t('admin.here'), 'good') : null, a.removed ? chip(t('admin.admins.removed'), 'bad') : null)),
