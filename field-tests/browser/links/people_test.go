@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/scenario"
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/offline/deeplink"
 )
 
 func TestCardOfAnotherNode(t *testing.T) {
@@ -44,6 +46,11 @@ func TestCardOfAnotherNode(t *testing.T) {
 		}
 	}
 }
+
+type systemClock struct{}
+
+func (systemClock) Now() time.Time { return time.Now() }
+func (systemClock) Trusted() bool  { return true }
 
 func TestPasswordResetByPhone(t *testing.T) {
 	const password = "seven herons cross the weir"
@@ -85,6 +92,11 @@ func TestPasswordResetByPhone(t *testing.T) {
 	admin.press("dialog .close")
 	link := reset("bob")
 	words := admin.text("#link-password")
+	join, _, err := deeplink.OpenJoin(t.Context(), link, []byte(words), systemClock{})
+	rig.Must(t, err)
+	if join.GrantsOperation() {
+		t.Error("the link of a password reset grants the operation of a node, want no grant")
+	}
 	rig.Must(t, alice.Stop())
 	p = newPhone(t)
 	p.follow(at(bob, link))
