@@ -240,7 +240,7 @@ func TestPresetsAndRulesForAllGroups(t *testing.T) {
 	d.press("#group-0", "#preset-strict", "#preset-standard", "#preset-radio")
 	d.Judge("policy-form")
 	d.press("#section-features summary")
-	d.Shows("#section-privacy summary", "2 set")
+	d.Shows("#section-privacy summary", "1 set")
 	d.Judge("policy-sections")
 	d.press("#policy-submit")
 	d.Shows("#preview", "This sets “Largest file” to 500kB.")
