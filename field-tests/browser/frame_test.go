@@ -120,6 +120,20 @@ func TestBackClosesTheSheetThenTheChat(t *testing.T) {
 	back("the list", `location.hash === '#/chats' && !document.querySelector('#compose')`)
 }
 
+func TestTheTabsGiveWayOnlyToTheKeyboard(t *testing.T) {
+	t.Parallel()
+	st := in(t, phone, func(s *fakeapi.Server) { s.Sent(s.AddUser("Charlie", true, 1), "one", nil) })
+	st.must(st.OpenChat("Charlie"))
+	for _, c := range []struct {
+		window        string
+		width, height int
+		tabs          bool
+	}{{"a small phone with its browser's bars", 375, 553, true}, {"its keyboard", 375, 300, false}, {"the phone on its side", 667, 330, true}} {
+		st.must(st.Resize(c.width, c.height, true))
+		st.must(st.Wait(fmt.Sprintf("tabs shown = %v with %s", c.tabs, c.window), fmt.Sprintf(`innerHeight === %d && document.querySelector('.nav').checkVisibility() === %v`, c.height, c.tabs)))
+	}
+}
+
 func TestMapStandsBesideTheChat(t *testing.T) {
 	t.Parallel()
 	st := in(t, PageOptions{Width: 1440, Height: 900}, func(s *fakeapi.Server) { fillWorld(s) })

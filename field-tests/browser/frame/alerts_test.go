@@ -194,6 +194,10 @@ func TestM18NotificationsShowWhatIsAllowed(t *testing.T) {
 	untouched.Reload()
 	untouched.Shows("#sound-hint", "No sound until you tap the page")
 	untouched.Judge("no-sound")
+	bob.Run("send", "alice", "-p", "flash", "six")
+	untouched.Shows("#alert", "six")
+	untouched.Shows("#sound-hint", "No sound until you tap the page")
+	untouched.Judge("no-sound-alert")
 	untouched.Must(untouched.Click("h1"))
 	untouched.Lacks("#sound-hint", "")
 }

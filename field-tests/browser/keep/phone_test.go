@@ -132,6 +132,15 @@ func TestAShareGoesOnBehindTheLockAndAfterARestart(t *testing.T) {
 	moveTo(46.25, `"lat":46.25`)
 }
 
+// storageLocked answers like a node that waits for its storage passphrase.
+func storageLocked(w http.ResponseWriter, r *http.Request) bool {
+	locked := strings.HasPrefix(r.URL.Path, "/v1/")
+	if locked {
+		http.Error(w, `{"error":{"code":"storage_locked"}}`, http.StatusServiceUnavailable)
+	}
+	return locked
+}
+
 func TestAWaitingSOSIsShownAtTheLoginAndAtALockedNode(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)
@@ -142,18 +151,12 @@ func TestAWaitingSOSIsShownAtTheLoginAndAtALockedNode(t *testing.T) {
 	login(s, alice)
 	s.Shows("#sos", "")
 	hasStore(alice, s, false)
-	net.with(func(w http.ResponseWriter, r *http.Request) bool {
-		locked := strings.HasPrefix(r.URL.Path, "/v1/")
-		if locked {
-			http.Error(w, `{"error":{"code":"storage_locked"}}`, http.StatusServiceUnavailable)
-		}
-		return locked
-	})
+	net.with(storageLocked)
 	alice.Kill()
 	rig.Must(t, alice.Up(alice.Ctx))
 	raiseSOS(s, "#sos")
-	s.Shows("#banner", "storage passphrase")
-	s.Tap("#banner .banner-action", "Unlock")
+	s.Shows(".notices > .shown", "storage passphrase")
+	s.Tap(".notices .banner-action", "Unlock")
 	s.Shows("#unlock-passphrase", "")
 	s.Shows(".sos-waits", "has not been sent")
 	judge(s, "sos-at-a-locked-node")

@@ -148,6 +148,24 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 	s.Must(s.Wait("the end of the watch", `felt.awake.released && !document.querySelector('#watch')`))
 }
 
+func TestTheAlarmForALockedNodeOffersToUnlockIt(t *testing.T) {
+	t.Parallel()
+	alice, _ := rig.Two(t)
+	net := newWiFi(alice)
+	s := myPhone(alice, net)
+	openMore(s, "watch")
+	s.Tap("#watch-toggle", "")
+	s.Shows("#watch-status", "On watch")
+	sounds(s, "Node lost", lostRhythm, func() {
+		net.with(storageLocked)
+		net.CloseClientConnections()
+	})
+	s.Shows("#watch-alarm", "storage passphrase")
+	judge(s, "watch-node-locked")
+	s.Tap("#watch-alarm a", "Unlock")
+	s.Shows("#unlock-passphrase", "")
+}
+
 func TestPhoneAppIsConnectedAndEndedOnThePage(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)

@@ -119,7 +119,7 @@ function open(alert) {
 /** Its key is that of its obligation, if it has one, so that it is counted once. @param {Alert} alert */
 function itemOf(alert) {
   const { what, who, text: words } = describe(alert);
-  return { key: alert.message?.id ?? alert.key, title: `${what} ${who}`, words: words + wayTo(alert), open: () => open(alert) };
+  return { key: alert.message?.id ?? alert.key, title: `${what} ${who}`, words: words + wayTo(alert), urgent: true, open: () => open(alert) };
 }
 
 /**

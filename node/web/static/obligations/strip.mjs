@@ -40,8 +40,8 @@ export function mount() {
     if (call && strip.parentElement !== call) call.prepend(strip);
     if (!call && strip.parentElement !== noticeBar) addToBar(strip);
     strip.hidden = !first;
-    const rank = all.some(isEmergency) || newsID ? 'emergency' : 'obligation';
-    post(strip, first ? rank : '', all.map((o) => ({ key: keyOf(o) })), obligations.more);
+    const rank = all.some(isEmergency) ? 'emergency' : first?.id === newsID ? 'news' : 'obligation';
+    post(strip, first ? rank : '', all.map((o) => ({ key: keyOf(o), urgent: isEmergency(o) })), obligations.more);
     if (!first) {
       replace(key);
       return;

@@ -34,7 +34,9 @@ export function banner() {
   return { leave: () => { stop(); [el, silence].forEach(removeFromBar); } };
 }
 
-const awayAction = () => (state.nodeLocked ? linkButton(t('banner.unlock'), '/c/?locked', { kind: 'banner-action' }) : button(t('error.try_again'), poke, { kind: 'banner-action' }));
+export const unlockButton = () => linkButton(t('banner.unlock'), '/c/?locked', { kind: 'banner-action' });
+
+const awayAction = () => (state.nodeLocked ? unlockButton() : button(t('error.try_again'), poke, { kind: 'banner-action' }));
 
 function say() {
   const b = state.banner;

@@ -6,8 +6,8 @@ import { t } from '../lib/i18n.mjs';
 import { changed } from '../model.mjs';
 import { announce, badgeText, placeModules } from './parts.mjs';
 
-/** The most pressing first. An alarm that sounds comes before all, so that its cause is seen. */
-const RANKS = /** @type {const} */ (['sounding', 'alert', 'lost', 'down', 'emergency', 'silence', 'mute', 'outdated', 'obligation', 'failures', 'alone', 'watch', 'network']);
+/** The most pressing first. What sounds comes before the rest, so that its cause is seen. */
+const RANKS = /** @type {const} */ (['alert', 'sounding', 'down', 'emergency', 'news', 'silence', 'lost', 'outdated', 'obligation', 'failures', 'alone', 'watch', 'mute', 'network']);
 
 /**
  * @typedef {typeof RANKS[number]} Rank
@@ -16,6 +16,7 @@ const RANKS = /** @type {const} */ (['sounding', 'alert', 'lost', 'down', 'emerg
  * @property {string} [title]
  * @property {string} [words] absent if the item has a card in the list
  * @property {() => void} [open]
+ * @property {boolean} [urgent] it turns the count red while it is not shown
  * @typedef {{rank: Rank, items: Item[], unlisted: number}} Notice
  */
 
@@ -55,12 +56,12 @@ export function removeFromBar(el) {
 function paint() {
   const [shown, notice] = ranked().find(([el]) => el.parentElement === noticeBar) ?? [];
   for (const el of noticeBar.children) el.classList.toggle('shown', el === shown);
-  const keys = new Set(noticeItems().map((item) => item.key));
-  keys.delete(notice?.items[0]?.key ?? '');
+  const unshown = noticeItems().filter((item) => item.key !== notice?.items[0]?.key);
+  const keys = new Set(unshown.map((item) => item.key));
   const others = [...posted.values()].reduce((sum, { unlisted }) => sum + unlisted, keys.size);
   noticeBar.dataset.rank = notice?.rank ?? '';
   count.hidden = others === 0;
-  count.classList.toggle('urgent', ranked().some(([el, { rank }]) => el !== shown && rank === 'emergency'));
+  count.classList.toggle('urgent', unshown.some((item) => item.urgent));
   count.setAttribute('aria-label', t('notices.more', { count: others }));
   const words = `+${badgeText(others)}`;
   if (count.textContent !== words) replace(count, h('span', words));

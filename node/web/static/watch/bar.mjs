@@ -5,6 +5,8 @@ import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
 import { chosen } from '../alerts/choices.mjs';
 import { soundWithheld } from '../alerts/signal.mjs';
+import { state } from '../model.mjs';
+import { unlockButton } from '../ui/banner.mjs';
 import { noticeBar, post, removeFromBar } from '../ui/notices.mjs';
 import { iconButton } from '../ui/parts.mjs';
 import { refused } from './awake.mjs';
@@ -19,6 +21,12 @@ const talk = h('div', { class: 'watch-talk' });
 const bar = h('div', { class: 'watch', id: 'watch' }, alarm, open, status, talk);
 
 export const titleOf = (/** @type {Alarm} */ a) => t(a.kind === 'LOST' ? `watch.lost.${a.id}` : `watch.alert.${a.kind}`);
+
+/** Whether an alarm is about a node that waits for its storage passphrase. @param {Alarm} a */
+const awaitsUnlock = (a) => a.kind === 'LOST' && a.id === 'node' && Boolean(state.nodeLocked);
+
+/** @param {Alarm} a */
+const adviceOf = (a) => t(awaitsUnlock(a) ? 'banner.locked' : a.kind === 'LOST' ? `watch.todo.${a.id}` : 'watch.todo.alert');
 
 /** @type {WeakMap<Element, string>} */
 const painted = new WeakMap();
@@ -49,8 +57,9 @@ export function showBar(alarms, { silence, endWatch }, away) {
 
   const [title, repeats] = [[...new Set(list.map(titleOf))].join(' · '), Boolean(alarms.repeating())];
   alarm.dataset.kind = first?.kind ?? '';
-  paint(alarm, [title, repeats], () => first && [icon(first.kind === 'MESSAGE' ? 'chats' : 'warn'),
-    h('p', h('b', title), ' ', h('span', t(first.kind === 'LOST' ? `watch.todo.${first.id}` : 'watch.todo.alert'))),
+  paint(alarm, [title, repeats, state.nodeLocked], () => first && [icon(first.kind === 'MESSAGE' ? 'chats' : 'warn'),
+    h('p', h('b', title), ' ', h('span', adviceOf(first))),
+    awaitsUnlock(first) && unlockButton(),
     repeats && iconButton('muted', t('watch.silence'), silence, { id: 'watch-silence' })]);
 
   const counts = ['emergencies', 'orders', 'unconfirmed'].filter((kind) => locked && duty.user && duty.open[kind])
@@ -62,7 +71,7 @@ export function showBar(alarms, { silence, endWatch }, away) {
   paint(status, [attended, locked, heading, caveats], () => attended && [icon('eye'), h('p', h('b', heading), caveats.map((c) => [' · ', h('span', c)])),
     locked && Boolean(duty.watcher) && h('button', { type: 'button', class: 'button quiet', id: 'watch-leave', onclick: endWatch }, t('watch.end'))]);
 
-  const losses = list.map((a) => ({ key: a.id, title: titleOf(a), words: t(`watch.todo.${a.id}`) }));
+  const losses = list.map((a) => ({ key: a.id, title: titleOf(a), words: adviceOf(a), urgent: repeats, open: awaitsUnlock(a) ? () => unlockButton().click() : undefined }));
   const doubts = caveats.length ? [{ key: 'watch', title: heading, words: caveats.join(' · ') }] : [];
   if (locked) post(bar, '');
   else if (first) post(bar, repeats ? 'sounding' : 'lost', losses);
