@@ -56,7 +56,32 @@ func (tl *timeline) Places(ctx context.Context) ([]chat.Message, error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b chat.Message) int { return b.Sent.Compare(a.Sent) })
-	return out[:min(len(out), maxPlaces)], nil
+	return limitPlaces(out, maxPlaces), nil
+}
+
+// limitPlaces shortens a list of positions, newest first, to the limit. It drops a device's
+// earlier positions before another device's last, so that the longest silent stay on the map.
+func limitPlaces(places []chat.Message, limit int) []chat.Message {
+	type device struct {
+		user identity.UserID
+		id   string
+	}
+	newest := make(map[device]int)
+	for i, m := range slices.Backward(places) {
+		newest[device{m.From.ID, m.Location.Device}] = i
+	}
+	spare := limit - len(newest)
+	var kept []chat.Message
+	for i, m := range places {
+		switch {
+		case newest[device{m.From.ID, m.Location.Device}] == i:
+			kept = append(kept, m)
+		case spare > 0:
+			kept = append(kept, m)
+			spare--
+		}
+	}
+	return kept[:min(len(kept), limit)]
 }
 
 // positions adds to the given set the positions that others sent to a conversation. It reads

@@ -39,3 +39,21 @@ func TestPlacesOutlastABusyChat(t *testing.T) {
 		shows(1, 3)
 	})
 }
+
+func TestEachDeviceKeepsItsLastPosition(t *testing.T) {
+	var places []chat.Message
+	for i, user := range []byte{1, 1, 2, 1, 2, 3} {
+		m := chat.Message{Location: &chat.Location{Lat: float64(i)}}
+		m.From.ID[0] = user
+		places = append(places, m)
+	}
+	for limit, want := range map[int][]float64{2: {0, 2}, 3: {0, 2, 5}, 4: {0, 1, 2, 5}, 9: {0, 1, 2, 3, 4, 5}} {
+		var got []float64
+		for _, m := range limitPlaces(places, limit) {
+			got = append(got, m.Location.Lat)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("with a limit of %d, positions %v are kept, want %v", limit, got, want)
+		}
+	}
+}
