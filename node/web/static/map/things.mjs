@@ -1,7 +1,7 @@
 // @ts-check
 // The map screen's view of the phone's store (keep/picture.mjs): people's positions and tracks, shared
 // objects and map files. A Thing is a person or object, prepared for drawing and listing.
-import { loadFiles, loadObjects, loadPlaces, loadTracks, picture, takeObject } from '../keep/picture.mjs';
+import { loadFiles, loadObjects, loadPlaces, loadTracks, MEDEVAC, picture, stateOf, takeObject } from '../keep/picture.mjs';
 import { now, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
@@ -32,6 +32,7 @@ import { isPlace, middle, ring, way } from './geometry.mjs';
  * @property {number} [reach] metres from lat, lon to the farthest point of the outline
  * @property {any} [message] for a person, the location message
  * @property {any} [object] for an object, the node's record
+ * @property {any} [source] the object, or the message of a report
  */
 
 const TICK_MS = 15000;
@@ -223,7 +224,10 @@ export class Things {
 
   /** @type {(source: object, toObject?: (source: any) => any) => Thing | null} */
   #thingOf(source, toObject = (/** @type {any} */ o) => o) {
-    if (!this.#prepared.has(source)) this.#prepared.set(source, objectThing(toObject(source)));
+    if (!this.#prepared.has(source)) {
+      const thing = objectThing(toObject(source));
+      this.#prepared.set(source, thing && { ...thing, source });
+    }
     return this.#prepared.get(source) ?? null;
   }
 
@@ -243,12 +247,10 @@ export class Things {
   }
 }
 
-const MEDEVAC = 'b-r-f-h-c';
-
 /** Adds what changes with time and with the steps of a report. A withdrawn report is left out. @type {(thing: Thing) => Thing | []} */
 function withState(thing) {
   const callsForHelp = thing.kind === 'emergency' || thing.type === MEDEVAC;
-  const state = (callsForHelp || thing.object.report) && rowOfObject(thing.object)?.state;
+  const state = (callsForHelp || thing.object.report) && stateOf(thing.source);
   const withdrawn = state === 'cancelled' || state === 'replaced';
   if (withdrawn && thing.object.report && thing.id !== look.chosen) return [];
   const helped = callsForHelp && state === 'done'; // an enemy is still there when its report is done
