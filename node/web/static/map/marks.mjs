@@ -33,6 +33,7 @@ const MAX_LABEL = 24; // characters
 const [ALARM_RINGS, OTHER_RINGS] = [8, 2]; // how many signs' widths a sign may move aside
 const NARROW_PX = 600;
 const ALARM_WEIGHT = 100; // a label that must be shown covers so many other things rather than one alarm
+const HOSTILE_WEIGHT = 10; // or one enemy, whose name it would seem to be
 const LABEL_H = 16;
 const LEGEND_H = 68; // covered by the scale and the north arrow, at the bottom
 const BUTTON_AREA = { w: 72, h: 260 }; // covered by the map's buttons, top right
@@ -126,6 +127,9 @@ const angleBetween = (a, b) => (Math.atan2(b[0] - a[0], a[1] - b[1]) / RAD).toFi
 const isHostile = (/** @type {Thing} */ m) => /^a-[hsjk]-/.test(m.type ?? '');
 const isSitrep = (/** @type {Thing} */ m) => Boolean(m.object?.report) && m.type?.startsWith('a-f-');
 const translation = (/** @type {Point} */ { x, y }) => `translate(${x.toFixed(1)} ${y.toFixed(1)})`;
+
+/** How bad it is to cover a thing's sign. @param {Thing} m */
+const weightOf = (m) => (m.alarm ? ALARM_WEIGHT : isHostile(m) ? HOSTILE_WEIGHT : 1);
 
 /** The lowest is drawn on top, keeps its place and gets its label first. @type {(m: Thing, chosen: string) => number} */
 const rankOf = (m, chosen) => [m.alarm === 'open', m.alarm === 'taken', m.id === chosen, m.kind === 'own', isHostile(m), Boolean(m.message), true].indexOf(true);
@@ -248,7 +252,7 @@ export function marksOf(frame, things, chosen, reserved, controls) {
     taken.push(sign.at);
   }
   /** @type {Room[]} */
-  const occupied = signs.filter((s) => !s.things[0].outline).map(({ at: { x, y }, things: [m] }) => ({ x: x - 13, y: y - 13, w: 26, h: 26, weight: m.alarm ? ALARM_WEIGHT : 1 }));
+  const occupied = signs.filter((s) => !s.things[0].outline).map(({ at: { x, y }, things: [m] }) => ({ x: x - 13, y: y - 13, w: 26, h: 26, weight: weightOf(m) }));
   // Also keep labels off the buttons, the scale bar and the grid reference.
   occupied.push(...reserved, ...controls, { x: frame.width - BUTTON_AREA.w, y: 0, ...BUTTON_AREA }, { x: 0, y: frame.height - LEGEND_H, w: 190, h: LEGEND_H }, { x: 0, y: 0, w: 260, h: 42 });
   const draw = (/** @type {Sign} */ sign) => {
