@@ -96,4 +96,7 @@ func TestWritingOnATouchScreen(t *testing.T) {
 	p.Must(p.Go("#/chats"))
 	p.Must(p.Fill("#search", "8457048840"))
 	p.Shows("#found mark", "84570 48840")
+	bob.send("alice", "take the **northern** ford")
+	p.Must(p.Fill("#search", "northern"))
+	p.Shows("#found", "take the northern ford")
 }

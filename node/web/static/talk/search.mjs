@@ -5,6 +5,7 @@ import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { shortTime, t } from '../lib/i18n.mjs';
+import { unmarked } from '../lib/markup.mjs';
 import { fold, snippet } from '../lib/text.mjs';
 import { conversationIn, isOwn, listen } from '../model.mjs';
 import { title } from '../ui/chats.mjs';
@@ -79,7 +80,7 @@ export function hits(to, onOpen) {
       h('span', { class: 'row-main' },
         h('span', { class: 'row-top' }, !to && isRoom(m.in) ? icon('people') : null, h('bdi', { class: 'row-name' }, where), h('span', { class: 'row-time' }, shortTime(m.sent))),
         h('span', { class: 'hit' }, !to && (isOwn(m) || isRoom(m.in)) ? [h('bdi', author), ': '] : null,
-          h('bdi', excerpt(m.text ?? m.file?.name ?? m.location?.note ?? '', fold(query).split(/\s+/)))))));
+          h('bdi', excerpt(m.text ? unmarked(m.text) : m.file?.name ?? m.location?.note ?? '', fold(query).split(/\s+/)))))));
   }
 
   /** @param {string} notice */
