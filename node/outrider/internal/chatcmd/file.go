@@ -94,11 +94,6 @@ func sendFile(ctx context.Context, a *cli.App, to, path, name string, f sendFlag
 	if err := ways.into(q); err != nil {
 		return err
 	}
-	if person, in := cli.Recipient(to); in != "" {
-		q.Set("in", in)
-	} else {
-		q.Set("to", person)
-	}
 	if precedence != "" {
 		q.Set("precedence", precedence)
 	}
@@ -120,12 +115,21 @@ func sendFile(ctx context.Context, a *cli.App, to, path, name string, f sendFlag
 	}
 	archiveNotice(ctx, a, c)
 	var raw []byte
-	err = c.SendOnce(ctx, f.once, func() error {
-		return src.read(f.once, func(kind string, body io.Reader, size int64) (err error) {
-			raw, err = upload(ctx, c, "/v1/files?"+q.Encode(), kind, body, size)
-			return err
+	draft := draftTo(to, "", 0)
+	send := func() error {
+		return c.SendOnce(ctx, f.once, func() error {
+			return src.read(f.once, func(kind string, body io.Reader, size int64) (err error) {
+				raw, err = upload(ctx, c, "/v1/files?"+withRecipient(q, draft), kind, body, size)
+				return err
+			})
 		})
-	})
+	}
+	byTitle := false
+	if path == "-" { // standard input can be read only once
+		err = send()
+	} else {
+		byTitle, err = sendOrTryTitle(&draft, send)
+	}
 	if err != nil {
 		return err
 	}
@@ -139,7 +143,7 @@ func sendFile(ctx context.Context, a *cli.App, to, path, name string, f sendFlag
 		return err
 	}
 	return a.Answer(raw, func() {
-		ShowSent(a, m)
+		showSentTo(a, m, byTitle)
 		if src.plan != nil {
 			a.Printf("%s\n", folderText(src.plan.Report))
 			showOddEntries(a, src.plan.Report)

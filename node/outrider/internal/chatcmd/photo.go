@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"net/url"
 	"path/filepath"
 	"strconv"
 
@@ -76,7 +77,7 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 		return err
 	}
 	defer made.Close()
-	q := recipientQuery(to)
+	q := url.Values{}
 	for name, v := range map[string]string{
 		"name": made.Name, "size": wire.PhotoReady, "preview": base64.RawURLEncoding.EncodeToString(made.Preview), "precedence": precedence, "burn_s": strconv.FormatInt(burn, 10),
 	} {
@@ -91,10 +92,12 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	archiveNotice(ctx, a, c)
 	var raw []byte
 	var sent wire.SentPhoto
-	err = c.SendOnce(ctx, f.once, func() (err error) {
-		raw, err = upload(ctx, c, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), watched.Body(made, made.Size()), made.Size())
+	draft := draftTo(to, "", 0)
+	send := func() (err error) {
+		raw, err = upload(ctx, c, "/v1/photos?"+withRecipient(q, draft), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), watched.Body(made, made.Size()), made.Size())
 		return err
-	})
+	}
+	byTitle, err := sendOrTryTitle(&draft, func() error { return c.SendOnce(ctx, f.once, send) })
 	if err == nil {
 		err = cli.DecodeRaw(raw, &sent)
 	}
@@ -105,7 +108,7 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	if a.JSON {
 		return a.Emit(sent)
 	}
-	ShowSent(a, sent.Message)
+	showSentTo(a, sent.Message, byTitle)
 	cutText(a, sent.Message, f.sendFlags)
 	radioNotice(ctx, a, sent.Message.ID)
 	a.Printf("%s, %s\n", cli.Clean(made.Name), cli.BytesText(made.Size()))

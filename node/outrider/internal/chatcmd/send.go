@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -209,8 +210,37 @@ func post(ctx context.Context, a *cli.App, path string, f sendFlags, in any) err
 	return postTo(ctx, a, path, f, new(wire.Draft), in)
 }
 
-// postTo is post for a request that contains the draft. A name that no person has is tried as
-// the title of a group or room.
+// sendOrTryTitle calls send. If no person has the name in the draft, it changes the draft to the
+// group or room with that title, and calls send again. It reports whether it has tried that.
+func sendOrTryTitle(draft *wire.Draft, send func() error) (byTitle bool, err error) {
+	err = send()
+	if draft.To == "" || !cli.HasCode(err, "not_found") {
+		return false, err
+	}
+	draft.To, draft.In = "", "room:"+draft.To
+	if roomErr := send(); !cli.HasCode(roomErr, "not_found") {
+		err = roomErr
+	}
+	return true, err
+}
+
+// withRecipient returns an upload's query, with the recipient of the draft.
+func withRecipient(q url.Values, draft wire.Draft) string {
+	if draft.In != "" {
+		return q.Encode() + "&in=" + url.QueryEscape(draft.In)
+	}
+	return q.Encode() + "&to=" + url.QueryEscape(draft.To)
+}
+
+// showSentTo is ShowSent, and points out if the recipient's name was taken as a title.
+func showSentTo(a *cli.App, m wire.Message, byTitle bool) {
+	ShowSent(a, m)
+	if byTitle {
+		a.Printf("  to everybody in %s\n", cli.Clean(m.To.Name))
+	}
+}
+
+// postTo is post for a request that contains the draft, whose recipient may be a title.
 func postTo(ctx context.Context, a *cli.App, path string, f sendFlags, draft *wire.Draft, in any) error {
 	var m wire.Message
 	c, err := a.Client()
@@ -223,22 +253,12 @@ func postTo(ctx context.Context, a *cli.App, path string, f sendFlags, draft *wi
 		raw, err = c.Call(ctx, http.MethodPost, path, in, &m)
 		return err
 	}
-	err = c.SendOnce(ctx, f.once, send)
-	byTitle := draft.To != "" && cli.HasCode(err, "not_found")
-	if byTitle {
-		draft.To, draft.In = "", "room:"+draft.To
-		if roomErr := c.SendOnce(ctx, f.once, send); !cli.HasCode(roomErr, "not_found") {
-			err = roomErr
-		}
-	}
+	byTitle, err := sendOrTryTitle(draft, func() error { return c.SendOnce(ctx, f.once, send) })
 	if err != nil {
 		return err
 	}
 	return a.Answer(raw, func() {
-		ShowSent(a, m)
-		if byTitle {
-			a.Printf("  to everybody in %s\n", cli.Clean(m.To.Name))
-		}
+		showSentTo(a, m, byTitle)
 		cutText(a, m, f)
 		a.KeyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
 	})
