@@ -222,6 +222,7 @@ field: go
 	-$(STAGE) field-folders $(TEST) -tags field -v -run RealFilesystems ./node/folder
 	-$(STAGE) field-install sh -c 'sh .ci/setup images && $(TEST) -tags field -timeout 0 -v ./field-tests/install/...'
 	-$(STAGE) field-browsers sh -c 'sh .ci/setup browsers && $(TEST) -tags field -timeout 20m -v ./field-tests/browser/engines'
+	-$(STAGE) field-page-times env PAGE_TIMES=1 $(TEST) -timeout 20m -v -run OpenWithinASecond ./field-tests/browser/tour
 	-$(STAGE) field-calls $(TEST) -tags field -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
 	-$(STAGE) field-modems sh -c 'sh .ci/setup radios && $(TEST) -tags field -timeout 30m -parallel 5 -v -run "Direwolf|RealTime" ./node/internal/transport/modem ./field-tests/modems/nodes'
 	-$(STAGE) field-cameras $(TEST) -tags field -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras

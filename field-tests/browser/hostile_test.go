@@ -126,6 +126,12 @@ func hostileWorld(s *fakeapi.Server) []fakeapi.Person {
 		links = append(links, fakeapi.Link{Node: fmt.Sprintf("node%d%s", i, evil), Name: evil, Addr: evil, Class: evil, Up: i%3 == 0, Blocked: i%3 == 1, Since: wire.AtOrNull(heard), LastHeard: wire.AtOrNull(heard)})
 	}
 	s.SetLinks(links...)
+	var roster []wire.RosterEntry
+	for i, evil := range corpus {
+		node := &wire.RosterNode{Name: evil, LastHeard: wire.At(heard)}
+		roster = append(roster, wire.RosterEntry{Person: wire.Person{ID: people[i].ID, Name: evil}, State: "silent", Position: wire.At(heard), Node: node})
+	}
+	s.SetRoster(roster...)
 	var contacts []fakeapi.Contact
 	for i, evil := range corpus {
 		contacts = append(contacts, fakeapi.Contact{Node: fmt.Sprintf("node%d%s", i, evil), Name: evil, Class: evil, Start: wire.At(heard.Add(-time.Hour)), TxBytes: math.MaxUint64, Times: 1})
@@ -167,6 +173,7 @@ func TestHostileStringsExecuteNothing(t *testing.T) {
 				}
 			}
 			st.must(st.Go("#/people"))
+			st.must(st.Wait("everybody's node", fmt.Sprintf(`document.querySelectorAll('#roster-silent .roster-node').length === %d`, len(corpus))))
 			for i := 0; i < len(corpus); i += 8 {
 				st.must(st.Click(fmt.Sprintf(`.person:nth-child(%d) [data-focus="key"]`, i+1)))
 				st.must(st.Wait("the key", `document.querySelector('dialog .fingerprint')`))

@@ -37,6 +37,7 @@ type Server struct {
 	policy   policy
 	account  atomic.Pointer[account]
 	running  atomic.Pointer[process]
+	roster   atomic.Pointer[wire.Roster]
 }
 
 // A process is the part of a node that a restart loses: sessions and events.
@@ -84,6 +85,11 @@ func (s *Server) start(pageLock time.Duration) {
 			s.serveLoginScreen(w)
 			return
 		}
+		if roster := s.roster.Load(); roster != nil && r.URL.Path == "/v1/roster" { // its route is internal to the node
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(roster) // the browser has gone
+			return
+		}
 		served.ServeHTTP(w, r)
 	})
 	s.running.Store(p)
@@ -109,6 +115,11 @@ func (p *process) serve(w http.ResponseWriter, r *http.Request) {
 type noCalls struct{ api.Calls }
 
 func (noCalls) Of(identity.UserID) ([]api.Call, error) { return nil, nil }
+
+// SetRoster sets who was heard when. Until then the node has no roster.
+func (s *Server) SetRoster(people ...wire.RosterEntry) {
+	s.roster.Store(&wire.Roster{People: people, SilentAfterS: 900})
+}
 
 // URL is the page's address.
 func (s *Server) URL() string { return s.http.URL }

@@ -41,8 +41,22 @@ func TestCommandPost(t *testing.T) {
 			mapRanksByUrgency(s, name)
 			oneTapFromEveryScreen(s)
 			judgeThemes(s, "roster-"+name)
+			s.Tap(`[data-nav="reports"]`, "")
+			s.Shows("#main tbody tr", oldestMedevac)
+			judgeThemes(s, "reports-"+name)
 		})
 	}
+	t.Run("sos", func(t *testing.T) {
+		lead := c.lead
+		lead.TB = t
+		s := lead.Page(phone)
+		s.Must(s.Go("#/map"))
+		s.Must(s.Wait("three uncovered MEDEVACs", uncoveredAlarms+` === 3`))
+		s.Must(c.raiseSOS(c.soldiers[12])) // from the place of the oldest MEDEVAC
+		s.Shows(".notices:has(.notice-count.urgent) #alert", "EMERGENCY")
+		s.Must(s.Wait("the SOS uncovered too", uncoveredAlarms+` === 4`))
+		judgeThemes(s, "sos-phone")
+	})
 }
 
 func oneBarSummarises(s rig.Screen) {

@@ -146,6 +146,11 @@ func (c *company) report() {
 	}
 }
 
+func (c *company) raiseSOS(s soldier) error {
+	sos := map[string]any{"to": leader, "kind": "emergency", "label": "SOS " + s.name, "points": [][2]float64{{s.lat, s.lon}}}
+	return s.Do(c.Step(), "PUT", "/v1/objects/sos", sos, nil)
+}
+
 func (c *company) allArrived() (bool, error) {
 	var roster wire.Roster
 	var reports wire.Messages
