@@ -314,8 +314,10 @@ func TestACrowd(t *testing.T) {
 		[...document.querySelectorAll('#map .drawing-line')].reduce((n, e) => n + e.getAttribute('d').split('L').length, 0)]`); n[0] > 300 || n[1] != 50 || n[2] > 13000 {
 		t.Errorf("%d marks, %d cards, %d points of lines", n[0], n[1], n[2])
 	}
-	s.Shows("#map .crowd .crowd-count", "")
-	s.Must(s.Wait("a note if not all is drawn", `document.querySelector('.map-cut').textContent.includes('Too many to draw') === (document.querySelectorAll('#map .object-mark, #map .crowd').length === 300)`))
+	// Five of the odd objects are in view too.
+	s.Must(s.Wait("each object in the valley as a mark or in a crowd", `((counts) => counts.length > 20 && counts.reduce((sum, e) => sum + Number(e.textContent),
+		document.querySelectorAll('#map .object-mark').length) === 2005)([...document.querySelectorAll('#map .crowd-count')])`))
+	s.Lacks(".map-cut", "Too many to draw")
 	const newest = `#map [data-mark$="object o1999"] .mark-target`
 	from, at := middleOf(s, newest), middleOf(s, "#map")
 	s.Must(s.Touch([]browser.Point{at, beside(at, 20, 10), beside(at, 40, 20)}))
