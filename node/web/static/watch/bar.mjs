@@ -58,8 +58,7 @@ export function showBar(alarms, { silence, endWatch }, away) {
   const [title, repeats] = [[...new Set(list.map(titleOf))].join(' · '), Boolean(alarms.repeating())];
   alarm.dataset.kind = first?.kind ?? '';
   paint(alarm, [title, repeats, state.nodeLocked], () => first && [icon(first.kind === 'MESSAGE' ? 'chats' : 'warn'),
-    h('p', h('b', title), ' ', h('span', adviceOf(first))),
-    awaitsUnlock(first) && unlockButton(),
+    h('p', h('b', title), ' ', h('span', adviceOf(first)), awaitsUnlock(first) && unlockButton()),
     repeats && iconButton('muted', t('watch.silence'), silence, { id: 'watch-silence' })]);
 
   const counts = ['emergencies', 'orders', 'unconfirmed'].filter((kind) => locked && duty.user && duty.open[kind])
