@@ -25,6 +25,7 @@ func TestNarrowWordsAreWhole(t *testing.T) {
 	t.Parallel()
 	st := newStage(t, phone)
 	p := fillWorld(st.s)
+	fillRoster(st.s, p)
 	twin := st.s.AddUser("Charlie", true, 1)
 	since := time.Now().Add(-3 * time.Hour)
 	st.s.SetContacts(fakeapi.Contact{Node: "2wmjyhmwzt8q", Class: "lan", Start: wire.At(since), Times: 1})
@@ -65,6 +66,7 @@ func TestNarrowWordsAreWhole(t *testing.T) {
 
 	st.must(st.Go("#/people"))
 	st.must(st.Wait("the people", fmt.Sprintf(`document.querySelectorAll('.person').length === %d`, len(p)+2)))
+	st.must(st.Wait("their nodes", `document.querySelector('.roster-out')`))
 	whole(".person .row-name")
 	st.must(st.Go("#/mesh"))
 	st.must(st.Wait("the contacts", `document.querySelector('.strip-name')?.textContent === '2wmjyhmw'`))

@@ -73,17 +73,6 @@ func fillWorld(s *fakeapi.Server) map[string]fakeapi.Person {
 	live("Dmytro", 46.94102, 7.41265, 50*time.Minute, 45*time.Minute, -3*time.Hour, 9)
 	live("Haas", 46.99521, 7.61010, 3*time.Hour, 2*time.Hour, 2*time.Hour, 0)
 	s.SetFix(46.94402, 7.44010)
-	s.SetRoster(
-		wire.RosterEntry{Person: wire.Person{ID: p["Haas"].ID}, State: "silent"},
-		wire.RosterEntry{
-			Person: wire.Person{ID: p["Dmytro"].ID}, State: "silent", LastHeard: wire.At(ago(50 * time.Minute)), Position: wire.At(ago(50 * time.Minute)),
-			Node: &wire.RosterNode{Name: "Ridge relay", LastHeard: wire.At(ago(45 * time.Minute))},
-		},
-		wire.RosterEntry{
-			Person: wire.Person{ID: p["Okafor"].ID}, State: "heard", LastHeard: wire.At(ago(12 * time.Second)), Position: wire.At(ago(12 * time.Second)), Phone: "connected",
-			Node: &wire.RosterNode{Name: "Alpha", Here: true, InReach: true},
-		},
-	)
 	s.Sent(p["Okafor"], "Call when you are back on the ridge", at(5*time.Hour, "at-node"))
 	s.Sent(p["Haas"], "Welcome. Your keys are not here yet, this waits.", at(20*time.Minute, "waiting-for-keys"))
 	s.Receive(p["Tamsin Reyes"], "Medevac request follows as file", func(m *fakeapi.Message) { at(3*24*time.Hour, "read")(m); m.Precedence = "flash" })
@@ -124,4 +113,20 @@ func whiteImage(side int) image.Image {
 		img.Pix[i] = 255
 	}
 	return img
+}
+
+// fillRoster gives the people of fillWorld a roster with each kind of row.
+func fillRoster(s *fakeapi.Server, p map[string]fakeapi.Person) {
+	ago := func(d time.Duration) time.Time { return time.Now().Add(-d).UTC() }
+	s.SetRoster(
+		wire.RosterEntry{Person: wire.Person{ID: p["Haas"].ID}, State: "silent"},
+		wire.RosterEntry{
+			Person: wire.Person{ID: p["Dmytro"].ID}, State: "silent", LastHeard: wire.At(ago(50 * time.Minute)), Position: wire.At(ago(50 * time.Minute)),
+			Node: &wire.RosterNode{Name: "Ridge relay", LastHeard: wire.At(ago(45 * time.Minute))},
+		},
+		wire.RosterEntry{
+			Person: wire.Person{ID: p["Okafor"].ID}, State: "heard", LastHeard: wire.At(ago(12 * time.Second)), Position: wire.At(ago(12 * time.Second)), Phone: "connected",
+			Node: &wire.RosterNode{Name: "Alpha", Here: true, InReach: true},
+		},
+	)
 }
