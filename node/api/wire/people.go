@@ -70,5 +70,5 @@ type RosterNode struct {
 	Name      string `json:"name"`
 	Here      bool   `json:"here,omitempty"` // it is this node
 	InReach   bool   `json:"in_reach"`
-	LastHeard Time   `json:"last_heard,omitzero"` // only while it is out of reach
+	LastHeard Time   `json:"last_heard,omitzero"` // only while it is unreachable
 }

@@ -63,7 +63,7 @@ func (s Service) Routes() (t httpd.Table) {
 			"first: those never heard, and then the longest silent. The rest follow by name.\n\n" +
 			"`phone` is `connected` if the sign is at most two minutes old, `away` for another user of this node, and absent " +
 			"if unknown. `position_time` is the time of the person's newest fix in `GET /v1/locations`. `node` has `id`, " +
-			"`name`, `here`, `in_reach` and, for a node out of reach, `last_heard`. Only members get it, and only if it is known.",
+			"`name`, `here`, `in_reach` and, for an unreachable node, `last_heard`. Only members get it, and only if it is known.",
 	})
 	return t
 }

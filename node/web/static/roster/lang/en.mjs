@@ -10,7 +10,7 @@ export default {
   'roster.phone.away': 'phone away',
   'roster.node': 'Node {name}',
   'roster.node.here': 'This node',
-  'roster.node.out': 'out of reach',
+  'roster.node.out': 'unreachable',
   'roster.position': 'Show {name} on the map',
   'roster.summary': 'Silent: {count} of {all}',
 };
