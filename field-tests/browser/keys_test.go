@@ -173,7 +173,7 @@ func TestTabReachesEverything(t *testing.T) {
 				{"settings", 15, func() { whole("settings").show(st) }},
 				{"map", 15, func() {
 					st.must(st.Go("#/map"))
-					st.must(st.Wait("the map", `document.querySelectorAll('#map .place-mark').length > 4 && document.querySelectorAll('#map-list .place-card').length > 3`))
+					st.must(st.Wait("the map", worldOnMap))
 				}},
 				{"failures", 6, func() {
 					st.must(st.Click("#failures-bar"))

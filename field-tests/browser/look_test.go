@@ -32,6 +32,10 @@ func whole(name string) screen {
 	}}
 }
 
+// worldOnMap is true once the people of fillWorld are listed, and drawn as marks or in crowds.
+const worldOnMap = `[...document.querySelectorAll('#map .crowd-count')].reduce((sum, e) => sum + Number(e.textContent), document.querySelectorAll('#map .place-mark').length) > 4 &&
+	document.querySelectorAll('#map-list .place-card').length > 3`
+
 // screens walks through all screens and dialogs, after login, with fillWorld.
 var screens = []screen{
 	{"chats", func(st *stage) {
@@ -88,7 +92,7 @@ var screens = []screen{
 	{"map", func(st *stage) {
 		st.must(st.Press("\u001b"))
 		st.must(st.Go("#/map"))
-		st.must(st.Wait("the map", `document.querySelectorAll('#map .place-mark').length > 4 && document.querySelectorAll('#map-list .place-card').length > 3`))
+		st.must(st.Wait("the map", worldOnMap))
 	}},
 	{"map-way", func(st *stage) {
 		st.must(st.Click(`#map-list .place-card [data-focus="show"]`))
