@@ -173,7 +173,8 @@ func (c *Crowd) countRefusal(from source) {
 	}
 }
 
-// Vouch marks a source as known. Call it when a peer at this address has authenticated.
+// Vouch marks a source as known. Call it when a peer at this address has authenticated. If the
+// source was unknown, its refusals so far no longer lead to a log line.
 func (c *Crowd) Vouch(from netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,6 +187,8 @@ func (c *Crowd) Vouch(from netip.Addr) {
 		g.limiter = c.limits.Known.limiter()
 		delete(c.young, at)
 		c.known[at] = g
+		c.unlogged -= c.unloggedBy[at]
+		delete(c.unloggedBy, at)
 	}
 	g.vouched = now
 }

@@ -207,3 +207,21 @@ func TestAccountsHaveAnAllowanceEach(t *testing.T) {
 		t.Errorf("the log does not name the account: %s", &log)
 	}
 }
+
+func TestWarningDoesNotNameSourcesThatAuthenticated(t *testing.T) {
+	var log bytes.Buffer
+	c, _ := newCrowd(&log)
+	for i := range 3 * logFrom {
+		c.Refuse(ip(i))
+		c.Vouch(ip(i))
+	}
+	if log.Len() > 0 {
+		t.Fatalf("log = %q, want nothing about peers that got in", log.String())
+	}
+	for range logFrom {
+		c.Refuse(ip(1000))
+	}
+	if want := "addr=" + ip(1000).String(); !strings.Contains(log.String(), want) {
+		t.Errorf("log = %q, want a warning with %s", log.String(), want)
+	}
+}

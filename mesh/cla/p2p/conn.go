@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -69,7 +70,11 @@ func (l *Layer) welcome(ctx context.Context, s session, v *visitor) {
 	}
 	if err != nil {
 		l.turned.refused.Add(1)
-		l.crowd.Refuse(v.source)
+		if errors.Is(err, errHello) {
+			l.crowd.Refuse(v.source)
+		} else {
+			l.countUnfinished(v.source)
+		}
 		l.log.Log(ctx, l.refused.level(slog.LevelInfo), "peer not admitted", "peer", c.Peer().Short(), "addr", v.source.String(), "err", err)
 		return
 	}
@@ -114,17 +119,21 @@ func (c *conn) serveRoot(s stream) {
 	_ = s.Close()
 }
 
+// errHello marks a hello that this node has read and rejected.
+var errHello = errors.New("hello")
+
 // answerHello reads a hello, answers it and hears whether the other side
 // takes us as well.
 func (c *conn) answerHello(ctx context.Context, s stream) error {
 	r := bufio.NewReaderSize(s, readBuffer)
 	hello, err := readMessage(r)
-	if err == nil {
-		err = c.judgeHello(hello)
-	}
 	if err != nil {
 		c.refuse(ctx, s, codeFor(err))
 		return fmt.Errorf("hello: %w", err)
+	}
+	if err := c.judgeHello(hello); err != nil {
+		c.refuse(ctx, s, codeFor(err))
+		return fmt.Errorf("%w: %w", errHello, err)
 	}
 	if err := writeMessage(s, c.hello()); err != nil {
 		return fmt.Errorf("answer hello: %v", err)

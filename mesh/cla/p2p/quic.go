@@ -134,7 +134,7 @@ func (l *Layer) knockQUIC(ctx context.Context, from *quic.ClientInfo) (context.C
 	v := l.door.enter(arrival{source: source, known: l.crowd.Known(source)}, cancel)
 	if v == nil {
 		l.turned.crowded.Add(1)
-		l.crowd.Refuse(source)
+		l.countUnfinished(source)
 		cancel()
 		return nil, errBusy
 	}

@@ -124,7 +124,7 @@ func (l *Layer) knock(ctx context.Context, c net.Conn) {
 	v := l.door.enter(arrival{source: source, known: l.crowd.Known(source), proven: true}, w.drop)
 	if v == nil {
 		l.turned.crowded.Add(1)
-		l.crowd.Refuse(source)
+		l.countUnfinished(source)
 		w.drop()
 		return
 	}
@@ -144,7 +144,7 @@ func (l *Layer) knock(ctx context.Context, c net.Conn) {
 		if err != nil {
 			w.drop()
 			l.turned.refused.Add(1)
-			l.crowd.Refuse(source)
+			l.countUnfinished(source)
 			l.log.Debug("stranger left", "err", err)
 			return
 		}

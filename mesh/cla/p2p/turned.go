@@ -1,6 +1,9 @@
 package p2p
 
-import "sync/atomic"
+import (
+	"net/netip"
+	"sync/atomic"
+)
 
 // turnedAway counts inbound connections that did not become peers.
 type turnedAway struct{ crowded, refused atomic.Uint64 }
@@ -11,4 +14,13 @@ type turnedAway struct{ crowded, refused atomic.Uint64 }
 // operator, or timed out.
 func (l *Layer) TurnedAway() (crowded, refused uint64) {
 	return l.turned.crowded.Load(), l.turned.refused.Load()
+}
+
+// countUnfinished reports a connection that ended before admission as a refusal, unless a peer has
+// authenticated from its source. A healthy peer leaves such connections behind: it races QUIC against
+// TCP, and both nodes may dial at once. They still use up the source's rate limit.
+func (l *Layer) countUnfinished(source netip.Addr) {
+	if !l.crowd.Known(source) {
+		l.crowd.Refuse(source)
+	}
 }
