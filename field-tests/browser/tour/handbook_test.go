@@ -74,7 +74,7 @@ func take(s rig.Screen, name string) {
 	s.Must(os.WriteFile(filepath.Join(os.Getenv("HANDBOOK_PICTURES"), name+".png"), indexed(s.TB, shot), 0o644))
 }
 
-// indexed shrinks a PNG by keeping its 256 most frequent colours.
+// indexed shrinks a PNG by keeping its 128 most frequent colours.
 func indexed(t testing.TB, shot []byte) []byte {
 	img, err := png.Decode(bytes.NewReader(shot))
 	rig.Must(t, err)
@@ -85,7 +85,7 @@ func indexed(t testing.TB, shot []byte) []byte {
 		}
 	}
 	colours := slices.SortedFunc(maps.Keys(count), func(a, b color.Color) int { return cmp.Compare(count[b], count[a]) })
-	small := image.NewPaletted(img.Bounds(), colours[:min(256, len(colours))])
+	small := image.NewPaletted(img.Bounds(), colours[:min(128, len(colours))])
 	draw.Draw(small, small.Rect, img, image.Point{}, draw.Src)
 	var out bytes.Buffer
 	rig.Must(t, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small))
