@@ -444,7 +444,7 @@ func TestGermanPage(t *testing.T) {
 	st.must(st.WaitText("Ihr Passwort entsperrt Ihre Schlüssel"))
 	st.must(st.Login(account, password))
 	st.must(st.WaitText("1 Nachricht hängt fest"))
-	st.must(st.WaitText("In Kontakt mit 2 Knoten"))
+	st.must(st.Wait("the network's notice behind it", `document.querySelector('.notices').textContent.includes('In Kontakt mit 2 Knoten')`))
 	st.must(st.OpenChat("Charlie"))
 	st.must(st.WaitText("unterwegs"))
 	st.must(st.Go("#/mesh"))
