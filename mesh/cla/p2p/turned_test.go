@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
@@ -62,7 +63,9 @@ func refusals(t *testing.T, n *node) uint64 {
 func TestLostRaceCountsOnlyAgainstAnUnknownAddress(t *testing.T) {
 	for name, lose := range loseRace {
 		t.Run(name, func(t *testing.T) {
-			n := start(t, newLayer(t, 0, nil))
+			l := newLayer(t, 0, nil)
+			l.door.grace = time.Hour // the first handshake keeps its place, however long the second takes
+			n := start(t, l)
 			lose(t, n)
 			before := refusals(t, n)
 			if before == 0 {
