@@ -248,6 +248,7 @@ type Neighbour struct {
 	Tx, Rx       uint64 // bytes on the link
 	Link         LinkID
 	RateMeasured bool // Rate comes from traffic that filled the link, rather than from its profile
+	OverRadio    bool // the link counts as a radio, by its class or by the rate of its traffic
 }
 
 // Neighbours lists the nodes in contact.
@@ -256,13 +257,14 @@ func (m *Machine) Neighbours() (list []Neighbour) {
 		n := Neighbour{
 			Peer: l.Peer.ID, Class: l.Info.Class, Addr: l.Info.Addr, Dialled: l.Info.Dialled, Rate: l.BytesPerSecond(), RateMeasured: l.RateMeasured(),
 			InFlight: l.BytesInFlight(), Queued: m.outbox.Len(l), InSync: m.reconciler.InSync(l), Faults: l.FaultCount(), Link: l.ID,
+			OverRadio: m.files.OverRadio(l),
 		}
 		n.Sent, n.Unanswered = m.transfer.Counts(l)
 		list = append(list, n)
 	}
 	for _, id := range m.links.ChannelNeighbours() {
 		if m.links.To(id) == nil {
-			list = append(list, Neighbour{Peer: id, Class: cla.Radio})
+			list = append(list, Neighbour{Peer: id, Class: cla.Radio, OverRadio: true})
 		}
 	}
 	return list

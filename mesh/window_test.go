@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"outrider/mesh"
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/meshtest"
+	"outrider/mesh/steer"
 )
 
 // A linkedPair is a sender and the reader of its bundles.
@@ -67,10 +69,17 @@ func (p *linkedPair) flashTo(from, to *testNode, tag identity.Tag) <-chan time.D
 func (p *linkedPair) file(size int) <-chan time.Duration { return p.fileTo(p.a, p.b, tagOf(9), size) }
 
 func (p *linkedPair) fileTo(from, to *testNode, tag identity.Tag, size int) <-chan time.Duration {
+	return p.announce(from, to, tag, p.storeFile(from, size))
+}
+
+func (p *linkedPair) storeFile(n *testNode, size int) blob.Descriptor {
 	p.serial++
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{byte(p.serial)}).Read(data)
-	d := from.store.PutBlob(data)
+	return n.store.PutBlob(data)
+}
+
+func (p *linkedPair) announce(from, to *testNode, tag identity.Tag, d blob.Descriptor) <-chan time.Duration {
 	payload, err := d.MarshalBinary()
 	if err != nil {
 		p.t.Fatal(err)
@@ -337,4 +346,81 @@ func TestTrafficCorrectsTheRateOfALink(t *testing.T) {
 			}
 		})
 	}
+}
+
+// restrict sets the way of one of a's files.
+func (p *linkedPair) restrict(d blob.Descriptor, way steer.Way) {
+	if err := p.a.Steer(p.t.Context(), d.Root, steer.Change{Way: &way}); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// arrived returns how many bytes of a file b has.
+func (p *linkedPair) arrived(d blob.Descriptor) uint64 { return p.b.Transfer(d.Root).Coming.Bytes }
+
+// A slotted radio is probed as a LAN. Its traffic corrects that for files that must avoid radios.
+func TestTrafficShowsThatALinkIsARadio(t *testing.T) {
+	for _, m := range testedMedia()[:4] {
+		synctest.Test(t, func(t *testing.T) {
+			p := newLinkedPair(t, 1)
+			m.connect(t, p.a, p.b)
+			d := p.storeFile(p.a, m.bps/8*60)
+			p.restrict(d, steer.NotOverRadio)
+			<-p.announce(p.a, p.b, tagOf(9), d) // gives up after ten minutes
+			radio := m.bps < 1_200_000
+			if got := p.a.Neighbours()[0].OverRadio; got != radio {
+				t.Errorf("%v: OverRadio = %v, want %v", m, got, radio)
+			}
+			t.Logf("%v: %d of %d bytes arrived", m, p.arrived(d), d.Length)
+			if radio {
+				if got, most := p.arrived(d), uint64(m.bps/8*30); got > most {
+					t.Errorf("%v: %d bytes crossed the radio, want those of 30 s at most: %d", m, got, most)
+				}
+				p.restrict(d, steer.AnyWay)
+				time.Sleep(3 * time.Minute)
+			}
+			if got := p.arrived(d); got != d.Length {
+				t.Errorf("%v: %d bytes arrived, want all %d", m, got, d.Length)
+			}
+		})
+	}
+}
+
+// The core's agent takes files as slowly as the backhaul does.
+func TestASlowLinkToTheCoreIsNoRadio(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := testedMedia()[0]
+		p := &linkedPair{t: t}
+		p.b = startNode(t, 2, meshtest.NewStore(2), func(c *mesh.ShellConfig) { c.Blind, c.ReadsAll = true, true })
+		p.a = startNode(t, 1, meshtest.NewStore(1), nil)
+		p.a.SetCore(p.b.id)
+		m.connect(t, p.a, p.b)
+		d := p.storeFile(p.a, m.bps/8*60)
+		p.restrict(d, steer.NotOverRadio)
+		<-p.announce(p.a, p.b, tagOf(9), d)
+		if got := p.arrived(d); got != d.Length {
+			t.Errorf("%d bytes arrived, want all %d", got, d.Length)
+		}
+	})
+}
+
+// A LAN that was slow for a while does not hold such a file for ever.
+func TestALinkIsTriedAgainAsALANAfterAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := testedMedia()[0]
+		p := newLinkedPair(t, 1)
+		m.connect(t, p.a, p.b)
+		<-p.file(m.bps / 8 * 40)
+		time.Sleep(30 * time.Minute)
+		d := p.storeFile(p.a, 1000)
+		p.restrict(d, steer.NotOverRadio)
+		<-p.announce(p.a, p.b, tagOf(9), d) // gives up after ten minutes
+		if got := p.arrived(d); got != 0 {
+			t.Errorf("%d bytes arrived within the hour, want none", got)
+		}
+		time.Sleep(30 * time.Minute)
+		if got := p.arrived(d); got != d.Length {
+			t.Errorf("%d bytes arrived after the hour, want all %d", got, d.Length)
+		}
+	})
 }

@@ -103,9 +103,13 @@ var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String():
 func (p *Post) outlook(ctx context.Context, t mesh.Transfer) transferOutlook {
 	o := transferOutlook{now: p.d.Now(), rule: t.Rule, unknown: t.Coming.Peer.IsZero(), contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
 	list, _ := p.d.Contacts(ctx) // without them there is no forecast
+	overRadio := map[identity.NodeID]bool{}
+	for _, n := range p.d.Agent.Neighbours() {
+		overRadio[n.Peer] = n.OverRadio
+	}
 	for _, k := range list {
 		medium := steer.Radio
-		if k.Class == cla.LAN.String() {
+		if k.Class == cla.LAN.String() && !overRadio[k.Peer] {
 			medium = steer.Cable
 		}
 		if t.Rule.Way.Takes(medium) && !o.onPacketRadio(k) && !slices.Contains(t.Holding, k.Peer) && !slices.Contains(t.Liars, k.Peer) {

@@ -26,6 +26,7 @@ func (p *pull) bytes() int64 { return int64(p.end-p.next) * blob.LeafSize }
 
 // Request asks a neighbour for leaves until the link's limit is reached.
 func (fs *Table) Request(l *link.Link) {
+	fs.followMedium(l)
 	for fs.pullNext(l) {
 	}
 	fs.pullSpare(l)

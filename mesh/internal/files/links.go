@@ -23,6 +23,7 @@ type linkState struct {
 	theirShortage map[blob.Root]Shortage       // as last received
 	activeAt      step.Time                    // when it last gained or sent leaves
 	idle          bool                         // a redirect to it has timed out since
+	slowAsRadio   bool                         // as the schedules were last applied
 	announcedAt   step.Time
 	pulls         []*pull
 	moved         step.Time // when the pulls began or last made progress

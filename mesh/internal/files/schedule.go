@@ -52,11 +52,15 @@ func (fs *Table) saveSchedule(root blob.Root, e steer.Entry, obs Observer, done 
 	}
 }
 
+// OverRadio reports whether a link counts as a radio, by its class or by the rate of its traffic.
+func (fs *Table) OverRadio(l *link.Link) bool { return fs.medium(l) == steer.Radio }
+
 func (fs *Table) medium(l *link.Link) steer.Medium {
+	toCore := fs.env.Config.Blind || fs.links.IsCore(l.Peer.Index) // either end; it is as slow as the backhaul
 	switch {
 	case l.Info.Addr == StickAddr || fs.env.Config.Blind && !fs.env.Config.ReadsAll:
 		return steer.Stick
-	case l.Info.Class == cla.LAN:
+	case l.Info.Class == cla.LAN && (toCore || !l.SlowAsRadio()):
 		return steer.Cable
 	}
 	return steer.Radio
@@ -84,7 +88,6 @@ func (fs *Table) cancelled(st *file) bool {
 
 // applySchedule stops the transfers that the schedule now forbids, and resumes those that it allows.
 func (fs *Table) applySchedule(st *file, obs Observer) {
-	root := st.desc.Root
 	st.meter.Stop()
 	st.since = fs.env.Now
 	for _, slot := range st.refs {
@@ -92,24 +95,7 @@ func (fs *Table) applySchedule(st *file, obs Observer) {
 	}
 	for l := range fs.links.Ready() {
 		l.Dirty = true
-		held := fs.on(l).ourSchedule[root].Held
-		if held || fs.on(l).have[root] != nil || fs.on(l).subs[root] || fs.on(l).knows[root] {
-			fs.sendSchedule(l, st)
-		}
-		for _, p := range fs.on(l).pulls {
-			if p.root == root && !fs.allowsDownload(l, st) {
-				fs.stop(l, p)
-			}
-		}
-		for _, x := range slices.Clone(fs.on(l).uploads) {
-			if x.root == root && !fs.allowsUpload(l, st) {
-				fs.AbortUpload(l, x.id)
-				st.downloader(l.Peer.ID).meter.Stop()
-			}
-		}
-		if held && fs.allowsUpload(l, st) && st.verified() {
-			fs.announce(l, st)
-		}
+		fs.applyScheduleOn(l, st)
 	}
 	switch {
 	case fs.cancelled(st) && !st.dropped:
@@ -120,6 +106,42 @@ func (fs *Table) applySchedule(st *file, obs Observer) {
 		fs.env.Emit(step.OpenBlob{Blob: st.desc})
 	}
 	obs.ScheduleApplied()
+}
+
+func (fs *Table) applyScheduleOn(l *link.Link, st *file) {
+	root := st.desc.Root
+	held := fs.on(l).ourSchedule[root].Held
+	if held || fs.on(l).have[root] != nil || fs.on(l).subs[root] || fs.on(l).knows[root] {
+		fs.sendSchedule(l, st)
+	}
+	for _, p := range fs.on(l).pulls {
+		if p.root == root && !fs.allowsDownload(l, st) {
+			fs.stop(l, p)
+		}
+	}
+	for _, x := range slices.Clone(fs.on(l).uploads) {
+		if x.root == root && !fs.allowsUpload(l, st) {
+			fs.AbortUpload(l, x.id)
+			st.downloader(l.Peer.ID).meter.Stop()
+		}
+	}
+	if held && fs.allowsUpload(l, st) && st.verified() {
+		fs.announce(l, st)
+	}
+}
+
+// followMedium applies the schedules again when traffic has changed whether a link counts as a radio.
+func (fs *Table) followMedium(l *link.Link) {
+	ls := fs.on(l)
+	if ls.slowAsRadio == l.SlowAsRadio() {
+		return
+	}
+	ls.slowAsRadio = l.SlowAsRadio()
+	for _, st := range fs.order {
+		if e := fs.rules[st.desc.Root]; max(e.Rule.Way, e.Passed) == steer.NotOverRadio {
+			fs.applyScheduleOn(l, st)
+		}
+	}
 }
 
 // sendSchedule tells a neighbour a file's schedule if it has changed.

@@ -183,6 +183,9 @@ func (l *Link) RateMeasured() bool { return l.rate.measured() }
 // Fast reports whether bytes are cheap on the link: it came as a LAN, and its traffic has not shown otherwise.
 func (l *Link) Fast() bool { return l.Info.Class == cla.LAN && !l.rate.slow }
 
+// SlowAsRadio reports whether the link's recent traffic had the rate of a radio.
+func (l *Link) SlowAsRadio() bool { return l.rate.showsRadio(l.env.Now) }
+
 // BytesInFlight returns how much of the send window is in use.
 func (l *Link) BytesInFlight() int { return l.inflight }
 
