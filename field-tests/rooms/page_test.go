@@ -172,7 +172,7 @@ func (p phone) followsPolicy(u unit) {
 	p.shows("#messages .change", "alice added carol")
 	must(p.t, p.Go("#/chats"))
 	must(p.t, p.Wait("the room to open", `((a) => a && (a.click(), true))([...document.querySelectorAll('#chat-list a')].find((a) => a.textContent.includes('Convoy')))`))
-	p.shows("#messages .change", "A policy says who is here.")
+	p.shows("body", "No messages with")
 	p.click("Members and settings")
 	p.shows("dialog", "everybody of the security group convoy")
 	p.fits("default")

@@ -250,9 +250,11 @@ func TestDrawing(t *testing.T) {
 	object(bob, "Help", func(o wire.Object) bool {
 		return o.Kind == "emergency" && o.Everybody && near(o.Points[0], 48.01, 11.02)
 	})
+	s.Shows("#map-alarms", "Help")
 	s.Tap("#map-alarms button", "End it")
 	s.Must(s.Click("#map-yes"))
-	s.Lacks("#map-alarms", "")
+	s.Lacks("#map-alarms", "Help")
+	s.Shows("#map-alarms", "MED.1") // nobody has taken it
 	bob.Run("object", "delete", object(bob, "Range", nil).ID)
 	s.Lacks("#map-objects", "Range")
 
