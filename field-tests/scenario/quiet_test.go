@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"outrider/field-tests/pcap"
@@ -25,6 +26,13 @@ func TestD06NodesSpeakToNobodyButEachOther(t *testing.T) {
 		}
 	}
 	if err := f.Raise(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	err := scenario.Poll(t.Context(), "charlie to meet bravo", func() (bool, error) {
+		links, err := f.Charlie.API.Links(t.Context())
+		return slices.ContainsFunc(links, func(l scenario.Link) bool { return l.Up }), err
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	f.finish(t)
