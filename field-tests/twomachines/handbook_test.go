@@ -63,7 +63,7 @@ func TestHandbook(t *testing.T) {
 	r.found()
 	r.carryOut("archive", "first", "outrider policy set default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"install", "ports", "capture", "members", "messages", "api", "groups", "files", "phones", "atak", "objects", "reports", "obligations", "feeds", "maps", "missions", "usb", "policies", "profiles", "federation", "core", "cameras", "health", "lora", "silence", "accounts", "archive", "updates", "nodes", "adminpage", "admins", "lost", "backup"}
+	order := []string{"install", "ports", "capture", "members", "messages", "api", "groups", "files", "phones", "atak", "objects", "reports", "obligations", "commandpost", "feeds", "maps", "missions", "usb", "policies", "profiles", "federation", "core", "cameras", "health", "lora", "silence", "accounts", "archive", "updates", "nodes", "adminpage", "admins", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		commands := slices.ContainsFunc(p.Blocks(), func(b handbook.Block) bool { return strings.HasPrefix(b.Kind, "sh ") })
 		if commands && !slices.Contains(order, p.Topic) {
