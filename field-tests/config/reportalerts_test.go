@@ -111,7 +111,7 @@ func TestASenderWaitsUntilTheReportIsTaken(t *testing.T) {
 			}
 		}
 		p.send(p.Bravo, "medevac", "patients=1A", "--to", "alice")
-		p.owes("report", "unconfirmed", "")
+		p.owes("order", "unconfirmed", "")
 		p.run(p.Alpha, "message", "acknowledge", p.rows(p.Alpha, "medevac")[0].ID)
 		time.Sleep(6 * time.Minute)
 		wantWaiting(true, false)

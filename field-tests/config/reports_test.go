@@ -135,6 +135,17 @@ func (p patrol) raise(b *scenario.Box, place string) {
 	p.run(b, "object", "put", "sos", "--kind", "emergency", "--label", "Man down", place)
 }
 
+func TestARepeatedReportStillAsks(t *testing.T) {
+	story.Run(t, func(t *testing.T, r *scenario.Rig) {
+		p := newPatrol(t, r)
+		p.send(p.Bravo, "medevac", "patients=1A")
+		p.owes("order", "unconfirmed", "order")
+		p.Must(p.Bravo.API.Do(p.Step(), "POST", "/v1/messages/"+p.rows(p.Bravo, "medevac")[0].ID+"/again", struct{}{}, nil))
+		time.Sleep(time.Minute) // virtual; the repetition arrives
+		p.owes("order", "unconfirmed", "order")
+	})
+}
+
 func TestAReportAsksOnlyThoseWhoMustAct(t *testing.T) {
 	story.Run(t, func(t *testing.T, r *scenario.Rig) {
 		p := newPatrol(t, r)
@@ -153,23 +164,23 @@ func TestAReportAsksOnlyThoseWhoMustAct(t *testing.T) {
 			})
 		}
 		p.send(p.Bravo, "medevac", "patients=1A")
-		p.owes("", "unconfirmed", "report")
+		p.owes("", "unconfirmed", "order")
 		p.step(p.Charlie, "take", "medevac")
 		p.owes("", "", "")
 		p.send(p.Bravo, "sitrep", "status=amber")
-		p.owes("report", "", "")
+		p.owes("order", "", "")
 		p.step(p.Alpha, "done", "sitrep")
 
 		t.Log("the sender's choice goes first")
 		p.send(p.Bravo, "medevac", "patients=2A", "--ask", "alice")
-		p.owes("report", "unconfirmed", "")
+		p.owes("order", "unconfirmed", "")
 		p.step(p.Bravo, "cancel", "medevac")
 		p.owes("", "", "")
 		p.refused(p.Bravo, "only recipients", "form", "send", "sitrep", "location=RP", "--to", "alice", "--ask", "carol")
 
 		t.Log("an urgent report whose named people do not get it asks those who do")
 		p.send(p.Bravo, "medevac", "patients=3A", "--to", "alice")
-		p.owes("report", "unconfirmed", "")
+		p.owes("order", "unconfirmed", "")
 
 		if got := p.run(p.Alpha, "form", "export", "--state", "taken", "--search", "CAROL"); strings.Count(got, "\n") != 2 || !strings.Contains(got, `"taken","bob"`) {
 			t.Errorf("export = %q, want the header and the MEDEVAC that carol has taken", got)
@@ -182,10 +193,10 @@ func TestTwoTakeAMedevacInAPartition(t *testing.T) {
 	story.Run(t, func(t *testing.T, r *scenario.Rig) {
 		p := newPatrol(t, r)
 		p.send(p.Bravo, "medevac", "patients=1A")
-		p.owes("report", "unconfirmed", "report")
+		p.owes("order", "unconfirmed", "order")
 		id := p.rows(p.Alpha, "medevac")[0].ID
 		p.run(p.Alpha, "message", "acknowledge", id)
-		p.owes("report", "unconfirmed", "report")
+		p.owes("", "unconfirmed", "order") // as in release 4, but it stays open for the others
 		p.refused(p.Alpha, "only its sender", "form", "cancel", id)
 
 		p.linkCarol(false)
@@ -248,9 +259,9 @@ func TestAnSOSIsTakenDoneCancelledOrExpires(t *testing.T) {
 		t.Log("nobody answers for a day")
 		p.raise(p.Bravo, "46.98,7.44")
 		p.send(p.Bravo, "medevac", "patients=1A")
-		p.owes("emergency report", "emergency unconfirmed", "emergency report")
+		p.owes("emergency order", "emergency unconfirmed", "emergency order")
 		p.restart(24*time.Hour-5*time.Minute, p.boxes()...)
-		p.owes("emergency report", "emergency unconfirmed", "emergency report")
+		p.owes("emergency order", "emergency unconfirmed", "emergency order")
 		time.Sleep(8 * time.Minute)
 		p.restart(0, p.Charlie)
 		p.owes("expired expired", "expired expired", "expired expired")

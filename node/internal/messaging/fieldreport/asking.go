@@ -41,6 +41,15 @@ func Named(list string, people []chat.Person) (out []chat.Person) {
 	return out
 }
 
+// namesRecipient reports whether a list of names includes a recipient, or may.
+func namesRecipient(r *httpd.Request, to identity.Conversation, list string) bool {
+	if list == "" {
+		return false
+	}
+	recipients, err := recipientsOf(r, to)
+	return err != nil || len(Named(list, recipients)) > 0
+}
+
 // mustActLine returns the line that names people, with the line break before it, or "" for none.
 // Each must be a recipient.
 func mustActLine(r *httpd.Request, to identity.Conversation, namesOrIDs []string) (string, error) {

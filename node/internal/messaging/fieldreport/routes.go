@@ -121,8 +121,8 @@ func (s service) send(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	m, err := r.Session.Send(r.Context(), chat.Draft{
 		To: to, Text: format(f, a) + named, Precedence: precedence, TTL: ttl, Once: once, Request: fmt.Sprintf("%s %q", f.Name, in.Fields) + named,
-		Ask:     IsUrgent(f.Name, precedence) || named != "" || f.MustAct != "", // earlier releases can only acknowledge
-		Relayed: true,                                                           // a grid that the node has filled in must not cross a room's unencrypted bridge
+		Ask:     IsUrgent(f.Name, precedence) || named != "" || namesRecipient(r, to, f.MustAct), // earlier releases can only acknowledge
+		Relayed: true,                                                                            // a grid that the node has filled in must not cross a room's unencrypted bridge
 	})
 	return httpd.Created(w, r, m, err)
 }

@@ -71,7 +71,6 @@ func (s Service) ListWithReports(ctx context.Context, c httpd.Caller) (out wire.
 	out = listEmergencies(items, now)
 	out.Partial = partial
 	out.Obligations = withStates(out.Obligations, reports)
-	out.Obligations = append(out.Obligations, askingReports(c, reports)...)
 	out.Expired = expiredUnanswered(reports, now)
 	slices.SortFunc(messages, func(a, b users.OpenMessage) int {
 		return cmp.Or(cmp.Compare(b.Precedence, a.Precedence), b.Sent.Compare(a.Sent))
@@ -83,12 +82,14 @@ func (s Service) ListWithReports(ctx context.Context, c httpd.Caller) (out wire.
 			out.Obligations = append(out.Obligations, o)
 		}
 	}
+	out.Obligations = append(out.Obligations, askingReports(c, reports, out.Obligations)...)
 	slices.SortStableFunc(out.Obligations, func(a, b wire.Obligation) int { return rank(a) - rank(b) })
 	return out, reports, nil
 }
 
 func rank(o wire.Obligation) int {
-	return slices.Index([]bool{o.Kind == Emergency, o.Kind == Report, o.Kind == Order, o.Overdue, o.Kind == Unconfirmed}, true)
+	toTake := o.Report != nil && o.Report.AsksYou
+	return slices.Index([]bool{o.Kind == Emergency, toTake, o.Kind == Order, o.Overdue, o.Kind == Unconfirmed}, true)
 }
 
 func ofMessage(m users.OpenMessage, now time.Time, within time.Duration) wire.Obligation {

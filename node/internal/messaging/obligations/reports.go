@@ -26,16 +26,26 @@ func withStates(emergencies []wire.Obligation, reports reportstate.Table) []wire
 	})
 }
 
-// askingReports returns the reports that ask the user.
-func askingReports(c httpd.Caller, reports reportstate.Table) (out []wire.Obligation) {
+// askingReports returns the reports that ask the user, except those among the listed orders. An
+// acknowledgement takes a report off the user's own list, until somebody reopens it.
+func askingReports(c httpd.Caller, reports reportstate.Table, listed []wire.Obligation) (out []wire.Obligation) {
+	isListed := map[string]bool{}
+	for _, o := range listed {
+		isListed[o.ID] = o.Kind == Order
+	}
 	for _, e := range reports.Entries {
 		onMap := e.Report == nil && e.Object != "" // such an SOS is listed as an emergency
-		if !e.AsksYou || onMap {
+		acknowledged := len(e.Message.Answers) > 0 && !e.Message.Answers[0].At.IsZero()
+		onlyAcknowledged := acknowledged && len(e.Steps) == 0 && !e.StepFailed // each step acknowledges too
+		if !e.AsksYou || onMap || onlyAcknowledged || isListed[e.ID] {
 			continue
 		}
 		o := wire.Obligation{ID: e.ID, Kind: Report, From: e.From, Time: e.Sent, Report: &e.ReportRow}
 		if e.Report != nil {
 			o.Message = new(c.Session.MessageView(e.Message))
+		}
+		if e.Message.Ask && !acknowledged {
+			o.Kind = Order
 		}
 		out = append(out, o)
 	}
@@ -73,11 +83,14 @@ func narrowed(o wire.Obligation, user string, reports reportstate.Table) (_ wire
 		return o, waits && !tooOld
 	}
 	o.Report = &e.ReportRow
+	if o.Kind == Order && e.State == reportstate.Info {
+		return o, true // release 4 asks for the acknowledgement of every report
+	}
 	if e.State != reportstate.Open {
 		return o, false
 	}
 	if o.Kind == Order {
-		return o, e.ReadOnly && e.Asks(user) // the user can only acknowledge
+		return o, e.Asks(user) && (o.ID == e.ID || e.ReadOnly)
 	}
 	o.Missing = slices.DeleteFunc(o.Missing, func(u wire.Unconfirmed) bool { return !e.Asks(u.ID) })
 	if e.Mine && e.Report != nil {

@@ -19,8 +19,8 @@ func (s Service) Routes() (t httpd.Table) {
 	t.Handle("GET /v1/obligations", httpd.Users, httpd.JSON(s.list)).Describe(httpd.Doc{
 		Summary: "List emergencies, open orders and unconfirmed urgent messages", Response: wire.Obligations{},
 		Text: "Returns up to 200 `obligations`, the most pressing first; `more` counts the rest. The `kind` `emergency` has the " +
-			"map object in `emergency`, and `answers`. A `report` is open and asks the user to take it. An `order` has a `message` " +
-			"that the user has not acknowledged. An obligation about a report or an emergency has its state in `report`. " +
+			"map object in `emergency`, and `answers`. An `order` has a `message` that the user has not acknowledged, which may be a report. " +
+			"A `report` asks the user only to take it. An obligation about a report or an emergency has its state in `report`. " +
 			"`unconfirmed` has an own FLASH or IMMEDIATE `message`, and is `overdue` from `due` on. Its `missing` lists " +
 			"recipients with a `reason`: `no_keys`, `no_contact`, `underway`, `at_node`, `unread`, `unacknowledged`, " +
 			"`outdated`, `expired` or `failed`. `ended` lists the emergencies whose end arrived in the last 10 minutes, and " +

@@ -20,6 +20,8 @@ type Entry struct {
 	Ends     time.Time    // when it expires, or expired, unless somebody takes it
 	Reopened time.Time    // when the reopening arrived that keeps it open, if any
 	ReadOnly bool         // the user may not write in its room, and so can add no step
+	// StepFailed is set if one of the user's own steps could not be sent.
+	StepFailed bool
 
 	in       identity.Conversation
 	sender   identity.UserID

@@ -151,11 +151,15 @@ func collect(emergencies []*Entry, texts []chat.Message, view func(chat.Message)
 	t.addReports(texts, view)
 	for _, m := range texts {
 		parsed, ok := reportstep.Parse(m.Text)
-		if !ok || m.State == chat.StateFailed || doubtful(m) && parsed.Kind != reportstep.Reopened {
+		if !ok || doubtful(m) && parsed.Kind != reportstep.Reopened {
 			continue
 		}
 		s := step{parsed, m}
 		e := t.subjectOf(s, emergencies)
+		if e != nil && m.State == chat.StateFailed {
+			e.StepFailed = true
+			continue
+		}
 		if e != nil && (s.Kind != Cancelled || m.From.ID == e.sender) {
 			e.log = append(e.log, s)
 			t.file(m, e)

@@ -69,12 +69,15 @@ function nextChange() {
   return Math.min(obligations.all.length ? REFRESH_MS : Infinity, ...due);
 }
 
+/** Tells a report that asks the user to take it from the other orders. @type {(o: Obligation) => Obligation} */
+const classified = (o) => (o.kind === 'order' && o.report?.asks_you ? { ...o, kind: 'report' } : o);
+
 /** Keeps the list current until the returned function is called. */
 export const follow = () => keepLoaded({
   path: () => '/obligations',
   affects,
   apply(response) {
-    Object.assign(obligations, { all: [...response.obligations, ...response.expired ?? [], ...response.ended], more: response.more ?? 0, loaded: true });
+    Object.assign(obligations, { all: [...response.obligations.map(classified), ...response.expired ?? [], ...response.ended], more: response.more ?? 0, loaded: true });
     changed('obligations');
   },
   nextChange,
