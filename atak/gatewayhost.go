@@ -190,7 +190,8 @@ func (m Message) forGateway(clockAhead time.Duration) hq.Message {
 		out.Text = m.Text
 	}
 	out.Note = m.warnings()
-	if !m.Edited.IsZero() {
+	out.Edited = !m.Edited.IsZero()
+	if out.Edited {
 		out.Note += "[edited] "
 	}
 	return out

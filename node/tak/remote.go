@@ -99,7 +99,7 @@ func (b *Bridge) viewOf(reader identity.UserID, m chat.Message, former ...atak.P
 		gateways = append(gateways, former...)
 		remote.Delivered = m.Fetched || remote.Read
 	}
-	if slices.Contains(gateways, plain.Peer.ID) {
+	if slices.Contains(gateways, plain.Peer.ID) || m.Reason.Code == "at_gateway" {
 		return remote
 	}
 	return plain

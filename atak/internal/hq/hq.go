@@ -83,6 +83,7 @@ type Member struct {
 type Message struct {
 	ID      string
 	Version string // differs after each edit
+	Edited  bool
 	Peer    string
 	Out     bool   // the gateway user sent it
 	Text    string // of a file: its name; empty once recalled

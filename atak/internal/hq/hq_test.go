@@ -150,6 +150,46 @@ func TestAnEditedTextThatHasLeftIsNotCalledUnsent(t *testing.T) {
 	})
 }
 
+func TestEachEndOfAMessageSaysWhetherItHasLeft(t *testing.T) {
+	edit := func(text string) func(*Message) {
+		return func(m *Message) { m.Text, m.Version, m.Edited = text, "2", true }
+	}
+	for name, c := range map[string]struct {
+		file, confirmed bool
+		lifetime        time.Duration
+		change          func(*Message)
+		want            string
+	}{
+		"a recall":                  {change: func(m *Message) { m.Text = "" }, want: "was sent to the server"},
+		"an expiry":                 {lifetime: 2 * moment, change: func(m *Message) { m.Text = "" }, want: "was sent to the server"},
+		"an edit without address":   {change: edit("edited"), want: "may have reached the server"},
+		"an edit after the receipt": {confirmed: true, change: edit("[NOBODY] edited"), want: "may have reached the server"},
+		"a file that is withheld":   {file: true, change: func(m *Message) { m.Failed = "files are off" }, want: "may have reached the server"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+				unlock := n.lock()
+				n.noFiles = c.file // the upload begins, and fails
+				unlock()
+				m := Message{ID: "1", Peer: alice.UID, Text: "[COMMAND] first", File: c.file}
+				if c.lifetime > 0 {
+					m.Expires = time.Now().Add(c.lifetime)
+				}
+				n.receive(m)
+				hq.stay(moment)
+				if c.confirmed {
+					hq.send(receiptEvent(typeDelivered, command, alice, digest("1")))
+					hq.stay(moment)
+				}
+				n.change("first", c.change)
+				hq.stay(time.Minute)
+				expect(t, n.lines(), 1, c.want)
+				expect(t, n.lines(), 0, "was not forwarded")
+			})
+		})
+	}
+}
+
 func TestFilesWaitAndAreVerified(t *testing.T) {
 	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
 		for hash, body := range map[string]string{hashOf("orders"): "orders", hashOf("map"): "other bytes"} {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"outrider/atak/stream"
@@ -29,17 +30,20 @@ type outgoing struct {
 	uploaded *share
 	// inherited: an earlier run may have sent it, or a version before an edit may have left.
 	inherited bool
+	recalled  bool // its author is still to be told that the recall may be too late
+	// uploadBegan is set by the upload's goroutine. The server may keep a file whose upload has failed.
+	uploadBegan atomic.Bool
 }
 
 // mayHaveLeft reports whether the server may have this message or an earlier version of it.
 func (o *outgoing) mayHaveLeft() bool {
-	uploaded := o.uploaded != nil && o.Failed == ""
-	return o.inherited || uploaded || !o.tried.IsZero()
+	return o.inherited || o.uploadBegan.Load() || !o.tried.IsZero()
 }
 
-// fate says how far a message has got that gets no further attempt. Its author must not take
+// fate stops a message's upload, and says how far the message has got. Its author must not take
 // one that has left end-to-end encryption for unsent.
 func (o *outgoing) fate() string {
+	o.transfer.stop() // or an upload could begin after the answer
 	switch {
 	case !o.tried.IsZero():
 		return "was sent to the server, but is unconfirmed and will not be repeated"
@@ -99,13 +103,13 @@ func (ob *outbox) add(m Message) bool {
 	switch {
 	case m.Text == "" && m.Failed == "":
 		if old != nil && !old.expiresWithin(time.Minute) { // it was recalled; step reports an expiry
-			ob.drop(m.ID)
+			old.transfer.stop()
+			old.recalled = true
 		}
 		return false
 	case m.Out || m.Partial || settled || old != nil && old.key == key:
 		return false
-	case !addressed && (ob.members.byUID[m.Peer] == nil || m.Read): // for the gateway user in person
-		ob.drop(m.ID)
+	case !addressed && old == nil && (ob.members.byUID[m.Peer] == nil || m.Read): // for the gateway user in person
 		return false
 	case old == nil && len(ob.pending) >= maxPending:
 		ob.overflow = true
@@ -113,8 +117,12 @@ func (ob *outbox) add(m Message) bool {
 	}
 	ob.drop(m.ID)
 	m.Text = ""
-	editedAfterLeaving := old != nil && old.mayHaveLeft()
-	ob.pending[m.ID] = &outgoing{Message: m, to: to, key: key, inherited: !ob.scanned || editedAfterLeaving}
+	fromEarlierRun := addressed && !ob.scanned
+	editedAfterLeaving := m.Edited // an earlier version that is not pending was settled, or belongs to an earlier run
+	if old != nil {
+		editedAfterLeaving = old.mayHaveLeft()
+	}
+	ob.pending[m.ID] = &outgoing{Message: m, to: to, key: key, inherited: fromEarlierRun || editedAfterLeaving}
 	return true
 }
 
@@ -151,12 +159,16 @@ func (ob *outbox) step(ctx context.Context) {
 	for _, o := range queue {
 		from, to := ob.members.reachable(o.Peer), ob.contacts.find(o.to)
 		switch {
+		case o.recalled && !o.mayHaveLeft():
+			ob.drop(o.ID)
+		case o.recalled:
+			ob.fail(ctx, o, stream.Failed, o.fate()+": your recall does not erase it there")
 		case ob.members.byUID[o.Peer] == nil:
 			ob.fail(ctx, o, stream.Forbidden, o.fate()+": no policy at this gateway allows it; ask an admin for the option tak-gateway")
 		case o.Failed != "":
 			ob.fail(ctx, o, stream.Forbidden, o.fate()+": "+o.Failed)
 		case o.to == "":
-			ob.fail(ctx, o, stream.NoReceiver, "was not forwarded: begin the text or the file's name with [CALLSIGN]")
+			ob.fail(ctx, o, stream.NoReceiver, o.fate()+": begin the text or the file's name with [CALLSIGN]")
 		case to == nil:
 			ob.fail(ctx, o, stream.NoReceiver, o.fate()+": this gateway has not seen that callsign at the server")
 		case o.expiresWithin(0):
@@ -181,7 +193,7 @@ func (m Message) expiresWithin(d time.Duration) bool {
 func (ob *outbox) expire(ctx context.Context, o *outgoing) {
 	m, err := ob.host.Message(ctx, o.ID)
 	if errors.Is(err, ErrGone) || err == nil && m.Text == "" {
-		ob.fail(ctx, o, stream.Failed, "has expired without a confirmation")
+		ob.fail(ctx, o, stream.Failed, o.fate()+": it has expired")
 	} else {
 		o.Expires = time.Now().Add(textRetry)
 	}
@@ -234,6 +246,10 @@ func (ob *outbox) upload(ctx context.Context, o *outgoing) {
 			return err
 		}
 		defer p.Close()
+		o.uploadBegan.Store(true)
+		if ctx.Err() != nil { // the loop has given up, and may have reported the file as unsent
+			return ctx.Err()
+		}
 		file, err = ob.files.upload(ctx, p, o.Peer)
 		return err
 	}, func(refusal Refusal) {

@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/items"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
@@ -329,6 +330,7 @@ type views struct {
 	lifetimes *delivery.Lifetimes
 	repairs   *delivery.Repairs
 	hist      *history.History
+	items     *items.Shelf
 	remarks   *talk.Remarks
 	marks     *talk.Marks
 	presence  *delivery.Presence
