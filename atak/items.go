@@ -28,6 +28,7 @@ type ItemDraft struct {
 	Personal      bool          // the item belongs to the user, and nobody else can change it
 	Urgent, Flash bool          // send with precedence IMMEDIATE, or FLASH
 	TTL           time.Duration // 0 means as long as the network allows
+	IfVersion     uint64        // if not 0, the draft may replace only this version
 }
 
 // An Item is the current version of a shared item.

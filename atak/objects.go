@@ -67,9 +67,6 @@ func missedSuffix(err error) string {
 
 // putAll sends a map object to each recipient. If only some sends fail, the error is a partialError.
 func (us *userSession) putAll(ctx context.Context, c *client, e cot.Event, to []Person) error {
-	if object.IsAlert(e.Type) {
-		us.positions.repeatUIDs()
-	}
 	var failed partialError
 	for _, p := range to {
 		if err := us.board.Put(ctx, screen{c}, p.In, e, object.Moves(&e)); err != nil {

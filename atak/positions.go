@@ -37,7 +37,7 @@ type ownPosition struct {
 	to     []Person // nil means the recipients in the settings
 	dirty  bool     // the position has not been sent yet
 	sentAt time.Time
-	count  int // positions sent since the start or repeatUIDs
+	count  int // positions sent so far
 }
 
 // On a slow radio only one position in uidEvery carries the device's uid, which costs 64 bytes.
@@ -66,6 +66,9 @@ func (us *userSession) handlePosition(ctx context.Context, c *client, e cot.Even
 	us.registry.notePosition(e.UID, cmp.Or(p.Callsign, us.self.Name), p)
 	us.showOwn(ctx, e.UID, us.clients.all()...)
 	us.positions.put(e.UID, p, to)
+	if err := us.board.Follow(ctx, e, us.positions.interval()); err != nil {
+		us.env.log.Debug("atak: move an emergency", "err", err) // the next position tries again
+	}
 }
 
 // put replaces the position that waits to be sent for a device.
@@ -101,15 +104,6 @@ func (ps *positionSender) put(device string, p Position, to []Person) {
 	own.to = to
 	own.dirty = true
 	signal(ps.ready)
-}
-
-// repeatUIDs makes each device's next position carry its uid, by which recipients match it to an alert.
-func (ps *positionSender) repeatUIDs() {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	for i := range ps.own {
-		ps.own[i].count = 0
-	}
 }
 
 // interval returns the minimum time between two positions of a device. A User with the method

@@ -105,7 +105,7 @@ func (m *mapHost) Put(ctx context.Context, d board.Draft) error {
 	if d.Body == nil {
 		put = m.user.DeleteItem
 	}
-	_, err := put(ctx, ItemDraft{To: d.To, Space: object.Space, Key: d.UID, Body: d.Body, Personal: d.Alert, Flash: d.Alert, Urgent: d.Urgent, TTL: d.TTL})
+	_, err := put(ctx, ItemDraft{To: d.To, Space: object.Space, Key: d.UID, Body: d.Body, Personal: d.Alert, Flash: d.Alert, Urgent: d.Urgent, TTL: d.TTL, IfVersion: d.IfVersion})
 	return err
 }
 

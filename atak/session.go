@@ -67,7 +67,6 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 	people, objects := board.NewPeople(maps), board.NewObjects(maps)
 	dir := &directory{cfg: &env.cfg, user: u, self: self, groupIndex: groups, registry: reg, people: people, tracks: make(map[PersonID]Position)}
 	objects.AsPerson = dir.showRemote
-	objects.Locate = people.Locate
 	return &userSession{
 		env: env, user: u, self: self, spool: sp, groupIndex: groups, registry: reg,
 		inbox: newMailbox(math.MaxInt), changes: newChanges(), entries: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),

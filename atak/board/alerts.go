@@ -190,7 +190,6 @@ func (o *Objects) repeatAlerts(ctx context.Context) {
 		}
 		o.confirm(a)
 		if e, ok := o.Object(a.Item); ok {
-			o.followDevice(a.Item, &e)
 			for _, c := range o.Desk.Screens() {
 				showObject(c, uid, e)
 			}
@@ -198,19 +197,52 @@ func (o *Objects) repeatAlerts(ctx context.Context) {
 	}
 }
 
-// followDevice moves an emergency to a later fix of the device that raised it. The mesh does not
-// carry the device's own repetitions, so the alert would otherwise stay behind the person. An alert
-// about a place, such as a geofence's, does not move.
-func (o *Objects) followDevice(it Item, shown *cot.Event) {
-	_, raised := pick([]Item{it})
-	if o.Locate == nil || raised == nil || !strings.HasPrefix(raised.Type, "b-a-o-") {
-		return
+// Follow moves the emergencies that one of the user's devices has raised to its position, because
+// ATAK sends an emergency only once. The stored object moves, so every screen shows the same place.
+// An emergency moves at most once per pause. An alert about a place, such as a geofence's, stays.
+func (o *Objects) Follow(ctx context.Context, position cot.Event, pause time.Duration) (err error) {
+	if position.Point.Lat == 0 && position.Point.Lon == 0 { // no fix
+		return nil
 	}
-	at, ok := o.Locate(it.Author.ID, raised.Find("link").Attr("uid"))
-	hasFix := ok && (at.Lat != 0 || at.Lon != 0)
-	if hasFix && at.Time.After(raised.Time) && at.Time.After(it.Changed) {
-		shown.Point = cot.Point{Lat: at.Lat, Lon: at.Lon, HAE: at.HAE, CE: at.CE, LE: cot.Unknown}
+	for _, uid := range o.ownAlerts() {
+		copies, failed := o.Desk.Items(ctx, uid) // one for each conversation
+		err = errors.Join(err, failed)
+		for _, it := range copies {
+			if it.Mine && o.Now().Sub(it.Changed) >= pause {
+				err = errors.Join(err, o.move(ctx, it, &position))
+			}
+		}
 	}
+	return err
+}
+
+func (o *Objects) move(ctx context.Context, it Item, position *cot.Event) error {
+	_, old := pick([]Item{it})
+	if old == nil || !strings.HasPrefix(old.Type, "b-a-o-") || old.Find("link").Attr("uid") != position.UID {
+		return nil
+	}
+	moved := *old
+	moved.Point = position.Point
+	if !alertChanged(old, &moved, o.Now().Sub(it.Changed)) {
+		return nil
+	}
+	body, err := object.Pack(moved)
+	if err != nil {
+		return err
+	}
+	// IfVersion keeps the move from undoing a cancellation.
+	return o.Desk.Put(ctx, Draft{To: it.In, UID: it.Key, Body: body, Alert: true, Urgent: true, TTL: object.AlertLife, IfVersion: it.Version})
+}
+
+func (o *Objects) ownAlerts() (uids []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, a := range o.alerts {
+		if a.Mine {
+			uids = append(uids, a.Key)
+		}
+	}
+	return uids
 }
 
 // ErrOthers is returned for an attempt to cancel another user's alert.

@@ -1,6 +1,8 @@
 package board
 
 import (
+	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -8,38 +10,74 @@ import (
 	"outrider/atak/object"
 )
 
-func TestAnEmergencyFollowsOnlyTheDeviceThatRaisedIt(t *testing.T) {
-	const raisedLat, movedLat = 48, 49
+// An itemSession holds items, and records the drafts.
+type itemSession struct {
+	Session
+	items  []Item
+	drafts []Draft
+}
+
+func (s *itemSession) Screens() []Screen { return nil }
+
+func (s *itemSession) Items(context.Context, string) ([]Item, error) {
+	return slices.Clone(s.items), nil
+}
+
+func (s *itemSession) Put(_ context.Context, d Draft) error {
+	s.drafts = append(s.drafts, d)
+	return nil
+}
+
+func TestAnEmergencyMovesAtItsSender(t *testing.T) {
+	type scene struct {
+		alert, position cot.Event
+		item            Item
+		pause           time.Duration
+	}
 	now := time.Now()
-	later := Position{Lat: movedLat, Lon: 11, UID: "phone", Time: now.Add(time.Second)}
 	for name, c := range map[string]struct {
-		kind, link string
-		owner      PersonID
-		at         Position
-		want       float64
+		change func(*scene)
+		moves  bool
 	}{
-		"a later fix":    {"b-a-o-tbl", "phone", "alice", later, movedLat},
-		"another device": {"b-a-o-tbl", "tablet", "alice", later, raisedLat},
-		"another person": {"b-a-o-tbl", "phone", "bob", later, raisedLat},
-		"a geofence":     {"b-a-g", "phone", "alice", later, raisedLat},
-		"no link":        {"b-a-o-tbl", "", "alice", Position{Lat: movedLat, Time: later.Time}, raisedLat},
-		"an earlier fix": {"b-a-o-tbl", "phone", "alice", Position{Lat: movedLat, UID: "phone", Time: now.Add(-time.Second)}, raisedLat},
-		"no fix":         {"b-a-o-tbl", "phone", "alice", Position{UID: "phone", Time: later.Time}, raisedLat},
+		"a distant fix":     {func(*scene) {}, true},
+		"a fix within 100m": {func(s *scene) { s.position.Point.Lat = 48.0005 }, false},
+		"no fix":            {func(s *scene) { s.position.Point = cot.NoPoint }, false},
+		"another device":    {func(s *scene) { s.position.UID = "tablet" }, false},
+		"another person":    {func(s *scene) { s.item.Mine = false }, false},
+		"a geofence":        {func(s *scene) { s.alert.Type = "b-a-g" }, false},
+		"within a minute":   {func(s *scene) { s.item.Changed = now.Add(-time.Second) }, false},
+		"a slow radio":      {func(s *scene) { s.pause = 5 * time.Minute }, false},
 	} {
-		people, objects := NewPeople(Config{}), NewObjects(Config{})
-		people.tracks[c.owner] = &[maxTracks]*track{{at: c.at}}
-		objects.Locate = people.Locate
-		e := cot.Event{UID: "help", Type: c.kind, How: "h-e", Time: now, Start: now, Stale: now.Add(time.Minute), Point: cot.Point{Lat: raisedLat, Lon: 11}}
-		if c.link != "" {
-			e.Detail = []cot.Element{cot.E("link", "uid", c.link)}
-		}
-		body, err := object.Pack(e)
-		if err != nil {
-			t.Fatal(err)
-		}
-		objects.followDevice(Item{Key: e.UID, Body: body, Personal: true, Author: Person{ID: "alice"}, Changed: now}, &e)
-		if e.Point.Lat != c.want {
-			t.Errorf("%s: latitude = %v, want %v", name, e.Point.Lat, c.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			s := scene{
+				alert: cot.Event{
+					UID: "help", Type: "b-a-o-tbl", How: "h-e", Time: now, Start: now, Stale: now.Add(time.Minute),
+					Point: cot.Point{Lat: 48, Lon: 11}, Detail: []cot.Element{cot.E("link", "uid", "phone")},
+				},
+				position: cot.Event{UID: "phone", Point: cot.Point{Lat: 49, Lon: 11}},
+				item:     Item{In: "room", Key: "help", Personal: true, Mine: true, Version: 7, Changed: now.Add(-2 * time.Minute)},
+			}
+			c.change(&s)
+			var err error
+			s.item.Body, err = object.Pack(s.alert)
+			if err != nil {
+				t.Fatal(err)
+			}
+			session := &itemSession{items: []Item{s.item}}
+			objects := NewObjects(Config{Voice: Voice{Now: time.Now}, Desk: session})
+			objects.Changed(t.Context(), s.item)
+			if err := objects.Follow(t.Context(), s.position, s.pause); err != nil {
+				t.Fatal(err)
+			}
+			if got := len(session.drafts) > 0; got != c.moves {
+				t.Fatalf("moved = %v, want %v", got, c.moves)
+			}
+			for _, d := range session.drafts {
+				e, _ := object.Unpack(d.UID, d.Body)
+				if e.Point.Lat != 49 || d.To != "room" || d.IfVersion != 7 {
+					t.Errorf("got latitude %v in %q for version %d, want 49 in room for version 7", e.Point.Lat, d.To, d.IfVersion)
+				}
+			}
+		})
 	}
 }

@@ -47,6 +47,7 @@ type Draft struct {
 	Body          []byte
 	Alert, Urgent bool
 	TTL           time.Duration
+	IfVersion     uint64 // if not 0, the draft may replace only this version
 }
 
 // Objects synchronises map objects between one user's TAK clients and that user's Items. Events
@@ -56,7 +57,9 @@ type Objects struct {
 	// AsPerson, if not nil, is offered each object first. It returns true if it has shown the object
 	// as a person's track. See People.Moved for newcomer.
 	AsPerson func(ctx context.Context, author PersonID, e cot.Event, newcomer Screen) bool
-	// Locate, if not nil, is People.Locate. It lets an alert follow the device that raised it.
+	// Locate is not called.
+	//
+	// Deprecated: [Objects.Follow] moves an emergency at its sender.
 	Locate func(of PersonID, device string) (Position, bool)
 
 	mu       sync.Mutex

@@ -72,21 +72,6 @@ type track struct {
 
 func (ps *People) located(id PersonID) bool { return ps.tracks[id] != nil && ps.tracks[id][0] != nil }
 
-// Locate returns the last position of the person's device with the given uid.
-func (ps *People) Locate(of PersonID, device string) (Position, bool) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if ps.tracks[of] == nil || device == "" {
-		return Position{}, false
-	}
-	for _, t := range ps.tracks[of] {
-		if t != nil && t.at.UID == device {
-			return t.at, true
-		}
-	}
-	return Position{}, false
-}
-
 // Teams returns the team colours that a person's devices report. If the person's first track
 // was removed, the colour that it last had is included.
 func (ps *People) Teams(id PersonID) (colours []string) {

@@ -48,7 +48,7 @@ func (b *Bridge) Item(user identity.UserID, u chat.Update) {
 }
 
 func (u *account) PutItem(ctx context.Context, d atak.ItemDraft) (atak.Item, error) {
-	draft := chat.ItemDraft{Space: d.Space, Key: d.Key, Body: d.Body, Personal: d.Personal, TTL: d.TTL}
+	draft := chat.ItemDraft{Space: d.Space, Key: d.Key, Body: d.Body, Personal: d.Personal, TTL: d.TTL, IfVersion: d.IfVersion}
 	if d.Flash {
 		draft.Precedence = bundle.Flash
 	} else if d.Urgent {
