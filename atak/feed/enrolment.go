@@ -36,7 +36,7 @@ func (f *Feed) enrol(ctx context.Context, s Setup, roots []*x509.Certificate) (c
 	if err != nil {
 		return cert, err
 	}
-	dialer := &tls.Dialer{NetDialer: egress.Dialer(net.Dialer{Timeout: dialTime}), Config: f.serverTLS(cert, roots, pin)}
+	dialer := &tls.Dialer{NetDialer: egress.Dialer(net.Dialer{Timeout: dialTime}), Config: f.enrolmentTLS(roots, pin)}
 	e := enrolment{s, f.atPort(cmp.Or(s.EnrollPort, 8446)), &http.Transport{DialTLSContext: dialer.DialContext, DisableKeepAlives: true}}
 	config, err := e.call(ctx, http.MethodGet, "config", "")
 	if err != nil {
@@ -52,6 +52,35 @@ func (f *Feed) enrol(ctx context.Context, s Setup, roots []*x509.Certificate) (c
 	}
 	chain, err := chainOf(answer)
 	return tls.Certificate{Certificate: chain, PrivateKey: key}, err
+}
+
+// publicRoots are the publicly trusted CAs. Nil means the system's.
+var publicRoots *x509.CertPool
+
+// enrolmentTLS accepts the server's own certificate, or a publicly trusted one, which many servers have on
+// this port alone. Anybody can get a publicly trusted certificate, so that one must name the server.
+func (f *Feed) enrolmentTLS(roots []*x509.Certificate, pin string) *tls.Config {
+	host, _, _ := net.SplitHostPort(f.Remote) // Parse has checked it
+	conf := f.serverTLS(tls.Certificate{}, roots, pin)
+	verifyOwn := conf.VerifyConnection
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		ownErr := verifyOwn(s)
+		if ownErr == nil {
+			return nil
+		}
+		leaf, intermediates := s.PeerCertificates[0], x509.NewCertPool()
+		for _, c := range s.PeerCertificates[1:] {
+			intermediates.AddCert(c)
+		}
+		if _, err := leaf.Verify(x509.VerifyOptions{Roots: publicRoots, Intermediates: intermediates, CurrentTime: f.certificateTime()}); err != nil {
+			return ownErr
+		}
+		if err := leaf.VerifyHostname(host); err != nil {
+			return fmt.Errorf("%w; give the server's host name as its address", err)
+		}
+		return nil
+	}
+	return conf
 }
 
 type enrolment struct {
