@@ -1,7 +1,9 @@
 package atak
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -10,6 +12,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
+	"outrider/atak/pki"
 	"outrider/atak/stream"
 )
 
@@ -109,13 +112,24 @@ func (h *fileHost) reachedAt(r *http.Request) {
 	h.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
 }
 
+// dialledHost returns the host that the client on conn has presumably dialled. ATAK's event stream
+// sends no server name, so the host of its package stands in.
+func dialledHost(conn net.Conn) string {
+	local := string(sourceOf(conn.LocalAddr().String()))
+	secure, ok := conn.(*tls.Conn)
+	if !ok {
+		return local
+	}
+	return cmp.Or(pki.HostOf(secure.ConnectionState().PeerCertificates[0]), local)
+}
+
 // contentURL returns the URL from which the client on conn can download a file.
 func (h *fileHost) contentURL(conn net.Conn, hash string) string {
 	at, _ := h.hosts.get(sourceOf(conn.RemoteAddr().String()))
 	if at == "" {
 		_, files := h.addrs()
 		_, port, _ := net.SplitHostPort(files.String())
-		at = net.JoinHostPort(string(sourceOf(conn.LocalAddr().String())), port)
+		at = net.JoinHostPort(dialledHost(conn), port)
 	}
 	u := url.URL{Scheme: "https", Host: at, Path: "/Marti/sync/content", RawQuery: "hash=" + hash}
 	return u.String()

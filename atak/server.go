@@ -189,6 +189,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 			return
 		}
 		count()
+		s.cfg.CA.HandshakeFailed(conn, err)
 		s.log.Debug("atak: a connection was refused: no certificate of this bridge", "err", err)
 		return
 	}
@@ -371,8 +372,11 @@ func serialOf(conn *tls.Conn) string {
 // trackHTTPSConn records the active HTTPS connections, so that Withdraw can close them.
 func (s *Server) trackHTTPSConn(c net.Conn, state http.ConnState) {
 	conn, serial := c.(*tls.Conn), ""
-	if state == http.StateActive {
+	switch state {
+	case http.StateActive:
 		serial = serialOf(conn)
+	case http.StateClosed:
+		s.cfg.CA.HandshakeFailed(conn, conn.Handshake()) // the result of the past handshake
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,8 +43,12 @@ func wantConstrainedCA(t *testing.T, host string) {
 		return nil
 	})
 	coversOther := func(n *net.IPNet) bool { return n.Contains(net.ParseIP("203.0.113.9")) }
-	if len(ca.PermittedIPRanges) == 0 || slices.ContainsFunc(ca.PermittedIPRanges, coversOther) {
-		t.Errorf("the CA permits %v, want only the node's addresses", ca.PermittedIPRanges)
+	permitsOther := len(ca.PermittedIPRanges) == 0 || slices.ContainsFunc(ca.PermittedIPRanges, coversOther)
+	if want := host != "127.0.0.1"; permitsOther != want {
+		t.Errorf("the CA permits %v, want other addresses permitted = %t", ca.PermittedIPRanges, want)
+	}
+	if len(ca.PermittedDNSDomains) == 0 {
+		t.Error("the CA permits all host names, want only the node's")
 	}
 	if err := r.down(); err != nil {
 		t.Error(err)

@@ -60,6 +60,8 @@ type CA struct {
 	cert   *x509.Certificate
 	key    *rsa.PrivateKey
 	server *serverCerts
+
+	indirectHost string // the host name or forwarded address that its clients dial, or ""
 }
 
 // Certificate returns the CA's certificate, which clients trust.
@@ -175,6 +177,7 @@ func NewCredential(user board.PersonID) (Credential, error) {
 type credentialDER struct {
 	User   string `asn1:"utf8"`
 	Secret []byte
+	Host   string `asn1:"optional,utf8"` // see HostOf; earlier releases skip it
 }
 
 // client generates a client's key and its certificate.
@@ -190,7 +193,7 @@ func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
 // Sign issues a client certificate for a public key. The certificate's subject names no user,
 // because TLS 1.2 sends certificates unencrypted.
 func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error) {
-	value, err := asn1.Marshal(credentialDER{string(c.User), c.Secret[:]})
+	value, err := asn1.Marshal(credentialDER{string(c.User), c.Secret[:], ca.indirectHost})
 	serial, ok := new(big.Int).SetString(c.Serial, 16)
 	if err != nil || !ok {
 		return nil, errors.New("atak: make certificate: no such credential")
@@ -204,18 +207,29 @@ func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error
 
 // CredentialOf extracts the credential from a verified client certificate.
 func CredentialOf(cert *x509.Certificate) (Credential, error) {
-	for _, x := range cert.Extensions {
-		if !x.Id.Equal(oidCredential) && !x.Id.Equal(oidLegacyCredential) {
-			continue
-		}
-		var v credentialDER
-		rest, err := asn1.Unmarshal(x.Value, &v)
-		if err != nil || len(rest) > 0 || len(v.Secret) != 32 {
-			break
-		}
-		return Credential{Serial: hex.EncodeToString(cert.SerialNumber.Bytes()), User: board.PersonID(v.User), Secret: [32]byte(v.Secret)}, nil
+	v, ok := parseCredential(cert)
+	if !ok {
+		return Credential{}, ErrRefused
 	}
-	return Credential{}, ErrRefused
+	return Credential{Serial: hex.EncodeToString(cert.SerialNumber.Bytes()), User: board.PersonID(v.User), Secret: [32]byte(v.Secret)}, nil
+}
+
+// HostOf returns the host name or forwarded address for which a verified client certificate was issued.
+// It returns "" if the client was given one of the node's own addresses, and for a certificate of release 4
+// or earlier.
+func HostOf(cert *x509.Certificate) string {
+	v, _ := parseCredential(cert)
+	return v.Host
+}
+
+func parseCredential(cert *x509.Certificate) (v credentialDER, ok bool) {
+	for _, x := range cert.Extensions {
+		if x.Id.Equal(oidCredential) || x.Id.Equal(oidLegacyCredential) {
+			rest, err := asn1.Unmarshal(x.Value, &v)
+			return v, err == nil && len(rest) == 0 && len(v.Secret) == 32
+		}
+	}
+	return v, false
 }
 
 // TLSConfig returns a server configuration that requires a client certificate from this CA.

@@ -23,6 +23,10 @@ const sharedNamesFile = "server.names"
 // ConstrainedFor returns the CA as a client that dials host should get it: with the same key, and a
 // certificate that is valid only for host, for this machine's addresses and for hosts, which are
 // those given to TLSConfig.
+//
+// A host name or a forwarded address can lead to any address that the machine gets later. For such a
+// host, only DNS names are constrained, and the client certificates that the result signs record the
+// host: see [HostOf].
 func (ca *CA) ConstrainedFor(host string, hosts []string) (*CA, error) {
 	own, _ := net.InterfaceAddrs() // on error, only the named hosts are permitted
 	return ca.constrainedFor(host, hosts, own)
@@ -42,6 +46,11 @@ func (ca *CA) constrainedFor(host string, hosts []string, own []net.Addr) (*CA, 
 	sum := sha256.Sum256(fmt.Append(nil, names))
 	t.SerialNumber = new(big.Int).SetBytes(append(ca.cert.SerialNumber.Bytes()[:4], sum[:12]...)) // keeps the ID
 	permit(&t, names)
+	indirectHost := ""
+	if !slices.Contains(addressesOf(own), host) {
+		indirectHost = host
+		t.PermittedIPRanges = nil
+	}
 	der, err := x509.CreateCertificate(rand.Reader, &t, &t, ca.key.Public(), ca.key)
 	if err != nil {
 		return nil, fmt.Errorf("atak: constrain CA: %w", err)
@@ -50,7 +59,7 @@ func (ca *CA) constrainedFor(host string, hosts []string, own []net.Addr) (*CA, 
 	if err != nil {
 		return nil, fmt.Errorf("atak: constrain CA: %w", err)
 	}
-	return &CA{cert: cert, key: ca.key, server: ca.server}, nil
+	return &CA{cert: cert, key: ca.key, server: ca.server, indirectHost: indirectHost}, nil
 }
 
 // permit adds addresses and host names to the name constraints of a CA certificate.

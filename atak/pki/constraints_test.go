@@ -48,9 +48,10 @@ func wantOnlyItsNode(t *testing.T, dialled string) {
 		must(0, os.WriteFile(path, pemFile(name, "CERTIFICATE", cert.Raw).Data, 0o600))
 		return path
 	}
+	anyAddress := dialled != hotspot
 	for host, want := range map[string]bool{
 		dialled: true, hotspot: true, "fd00::7": true, "node.example": true,
-		"10.42.8.1": false, "fd00::8": false, "outrider-abcdef.local": false, "hq.example": false,
+		"10.42.8.1": anyAddress, "fd00::8": anyAddress, "outrider-abcdef.local": false, "hq.example": false,
 	} {
 		leaf := must(ca.ServerCertificate([]string{host})).Leaf
 		if err := verify(leaf, given.cert, host); (err == nil) != want {
@@ -83,6 +84,33 @@ func TestClientsStayConnectedWhenOtherAddressesChange(t *testing.T) {
 	if err := verify(shown(hosts, own, "192.0.2.6", "node.example"), byName.cert, "node.example"); err != nil {
 		t.Errorf("by name at a new address: got %v, want no error", err)
 	}
+	if err := verify(shown(hosts, own, "192.0.2.6", ""), byName.cert, ""); err != nil {
+		t.Errorf("at a new address without a server name: got %v, want no error", err)
+	}
+	if err := verify(shown(hosts, own, "192.0.2.6", "alias.example"), direct.cert, ""); err != nil {
+		t.Errorf("by an unknown name at an address that the CA excludes: got %v, want no error", err)
+	}
+}
+
+func TestOnlyARefusalChangesWhetherTheAddressIsNamed(t *testing.T) {
+	ca := open(t)
+	get := ca.certificateFor([]string{"localhost"}, nil, false)
+	connect := func(port int, want bool) net.Conn {
+		t.Helper()
+		conn := dialled{ip: hotspot, port: port}
+		if got := must(get(&tls.ClientHelloInfo{Conn: conn})).Leaf.VerifyHostname(hotspot) == nil; got != want {
+			t.Fatalf("connection %d: address named = %t, want %t", port, got, want)
+		}
+		return conn
+	}
+	alert := &net.OpError{Op: "remote error"}
+	ca.HandshakeFailed(connect(1, true), &net.OpError{Op: "read"})
+	first, parallel := connect(2, true), connect(3, true)
+	ca.HandshakeFailed(first, alert)
+	ca.HandshakeFailed(parallel, alert)
+	ca.HandshakeFailed(connect(4, false), nil)
+	ca.HandshakeFailed(connect(5, false), alert)
+	connect(6, true)
 }
 
 // Names that are accepted from the file must fit into a CA certificate, or no package could be made.

@@ -36,7 +36,8 @@ const (
 
 // serverCerts holds the keys and certificates that the bridge's listeners present.
 type serverCerts struct {
-	path string
+	path    string
+	choices addressChoices
 
 	mu        sync.Mutex
 	now       func() time.Time
@@ -162,16 +163,18 @@ func (ca *CA) ServerCertificate(hosts []string) (tls.Certificate, error) {
 }
 
 // certificateFor returns a tls.Config.GetCertificate. Of the machine's own addresses a certificate
-// names only the one that the client dialled, so it stays the same when other interfaces come and go.
+// names at most the one that the client dialled, so it stays the same when other interfaces come and go.
 func (ca *CA) certificateFor(hosts []string, own []net.Addr, tls12 bool) func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	fixed := withoutInterfaces(hosts, own)
 	return func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		names := hosts
 		if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && local.IP != nil {
 			names, _ = ca.server.sharedNames(fixed)
-			if slices.Contains(hosts, hello.ServerName) {
-				names = append(names, hello.ServerName) // without the address, which may be newer than the client's CA
-			} else {
+			switch {
+			case slices.Contains(hosts, hello.ServerName):
+				names = append(names, hello.ServerName)
+			case isHostName(hello.ServerName): // the client needs no address, and its CA may exclude this one
+			case !ca.server.choices.omits(hello.Conn):
 				names = append(names, local.IP.String())
 			}
 		}

@@ -25,7 +25,12 @@ func must[T any](v T, err error) T {
 
 type dialled struct {
 	net.Conn
-	ip string
+	ip   string
+	port int // the client's
+}
+
+func (d dialled) RemoteAddr() net.Addr {
+	return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 99), Port: d.port}
 }
 
 func (d dialled) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(d.ip)} }
@@ -88,7 +93,7 @@ func TestTheStoredKeyDecryptsNoRecording(t *testing.T) {
 func TestCertificatesOfEarlierReleasesAreRead(t *testing.T) {
 	ca, cred := open(t), must(NewCredential("id-alpha"))
 	template := must(ca.Sign(cred, ca.key.Public()))
-	template.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 25, 1947213885}, Value: must(asn1.Marshal(credentialDER{"id-alpha", cred.Secret[:]}))}}
+	template.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 25, 1947213885}, Value: must(asn1.Marshal(credentialDER{User: "id-alpha", Secret: cred.Secret[:]}))}}
 	if got, err := CredentialOf(must(ca.issue(template, ca.key.Public()))); err != nil || got != cred {
 		t.Errorf("another credential, or %v", err)
 	}

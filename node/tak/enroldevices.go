@@ -99,7 +99,7 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 		if !b.grantIsValid(g) {
 			return nil, enrol.ErrVoid
 		}
-		cert, err := b.ca.Sign(g.cred, key)
+		cert, err := ca.Sign(g.cred, key)
 		if err != nil {
 			return nil, err
 		}
