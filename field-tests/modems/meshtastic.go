@@ -12,7 +12,7 @@ import (
 )
 
 // MeshtasticConfig describes a device. It has the public primary channel, and the private
-// channel 1, "outrider". Unless Factory is set, it is a hidden client that shares no position.
+// channel 1, "outrider". Unless Factory is set, it is a hidden client that shares no position and relays nothing.
 type MeshtasticConfig struct {
 	Preset      string // long-fast (default), medium-fast, short-fast or short-turbo
 	Firmware    string // 2.7.15 by default; 2.8 signs short broadcasts, and 2.3 reboots for each change
@@ -24,7 +24,8 @@ type MeshtasticConfig struct {
 	Managed     bool          // it ignores the host's admin messages
 	Telemetry   time.Duration // how often it transmits by itself; 0 is never
 
-	Factory     bool      // the role, position sharing and Bluetooth PIN of a new device without a screen
+	Stranger    bool      // it has only the public channel, and the other devices have not met it
+	Factory     bool      // the role, relaying, position sharing and Bluetooth PIN of a new device without a screen
 	Settings    Settings  // applied last
 	Ignores     []*Device // marked as ignored in its list of nodes
 	Edition     int       // from 16 on, an event's firmware, which passes only the core ports
@@ -63,6 +64,7 @@ type meshtastic struct {
 	serving            bool // a host has asked for the settings
 	lastInput, booted  time.Duration
 	nextText           time.Duration
+	nextGreeting       time.Duration
 	hostIDs            []uint32
 	packets, ownPacket uint32
 

@@ -110,6 +110,7 @@ func (m *meshtastic) receive(p pb, size, dB int) {
 	case 4:
 		m.named[p.fixed(1)] = true
 	}
+	m.greet(p, channel)
 	p[3] = channel
 	p[8], p[12] = float32(dB), dB-100
 	m.toHost(p)

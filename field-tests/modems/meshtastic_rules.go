@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -13,7 +14,7 @@ import (
 
 const (
 	roleMute, roleRouter, roleSensor, roleHidden, roleLost = 1, 2, 6, 8, 9
-	modeLocal, modeKnown, modeNone, modeCore               = 2, 3, 4, 5
+	modeAll, modeLocal, modeKnown, modeNone, modeCore      = 0, 2, 3, 4, 5
 )
 
 var (
@@ -23,6 +24,7 @@ var (
 		roleSensor: {"telemetry.environment_measurement_enabled": 1},
 		roleHidden: {"device.rebroadcast_mode": modeLocal},
 	}
+	routerRoles   = []int{roleRouter, 11}
 	sleepingRoles = []int{5, roleSensor, 10}
 	corePorts     = []int{1, 3, 4, 5, 6, 7, 8, 11, 12, 35, 65, 67, 70}
 	presetNames   = map[string]string{"long-fast": "LongFast", "medium-fast": "MediumFast", "short-fast": "ShortFast", "short-turbo": "ShortTurbo"}
@@ -63,6 +65,24 @@ func (m *meshtastic) announce() {
 	}
 }
 
+// greet sends the device's name to a stranger whose name it has not heard, on the channel where it heard
+// that stranger. Only routers do not. Devices that were set up together have done this already.
+func (m *meshtastic) greet(p pb, channel int) {
+	const pause = 10 * time.Minute
+	unknown := m.authorOf(p).config.Stranger && !m.named[p.fixed(1)]
+	if !unknown || m.now() < m.nextGreeting || slices.Contains(routerRoles, m.int("device.role")) {
+		return
+	}
+	m.nextGreeting = m.now() + pause
+	name := m.own(channel, pb{1: 4, 2: m.user()})
+	name[2] = p.fixed(1)
+	m.transmit(name, air.Packet{})
+}
+
+func (m *meshtastic) authorOf(p pb) *meshtastic {
+	return m.air.firmwareAt(int(p.fixed(1) - firstNumber)).(*meshtastic)
+}
+
 // PublicPorts returns the port of each packet that a Meshtastic device has sent under a well-known key.
 func (d *Device) PublicPorts() (ports []int) {
 	d.air.do(func() {
@@ -85,7 +105,7 @@ func (m *meshtastic) channelName(channel int) string {
 
 // decrypt returns the first channel with the name and key that the packet's author used, or -1.
 func (m *meshtastic) decrypt(p pb) int {
-	author := m.air.firmwareAt(int(p.fixed(1) - firstNumber)).(*meshtastic)
+	author := m.authorOf(p)
 	for i := range 8 {
 		if m.channel(i).int(3) != 0 && m.key(i) == author.key(p.int(3)) && m.channelName(i) == author.channelName(p.int(3)) {
 			return i

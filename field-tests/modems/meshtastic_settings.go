@@ -116,15 +116,18 @@ func (d *Device) Get(name string) (value any) {
 func (m *meshtastic) install(lora pb) {
 	m.stored = map[string]pb{"lora": decode(lora.encode())}
 	m.set(Settings{
-		"device.role": roleHidden, "position.gps_mode": 1, "security.is_managed": bit(m.config.Managed),
+		"device.role": roleHidden, "device.rebroadcast_mode": modeNone, "position.gps_mode": 1, "security.is_managed": bit(m.config.Managed),
 		"channel.0.role": 1, "channel.0.psk": "\x01", "channel.0.position_precision": 0,
 		"channel.1.role": 2, "channel.1.psk": strings.Repeat("k", 32), "channel.1.name": "outrider",
 	})
 	if m.config.Factory {
 		m.set(Settings{
-			"device.role": 0, "channel.0.position_precision": 13 * bit(!m.since(2, 8)),
+			"device.role": 0, "device.rebroadcast_mode": modeAll, "channel.0.position_precision": 13 * bit(!m.since(2, 8)),
 			"bluetooth.enabled": 1, "bluetooth.mode": 1, "bluetooth.fixed_pin": 123456,
 		})
+	}
+	if m.config.Stranger {
+		delete(m.stored, "channel.1")
 	}
 	if role, ok := m.config.Settings["device.role"].(int); ok {
 		m.set(roleDefaults[role])
@@ -193,6 +196,9 @@ func (m *meshtastic) admin(id uint32, request pb) {
 func (m *meshtastic) store(section string, content pb) {
 	role, power := m.int("device.role"), m.int("lora.tx_power")
 	m.stored[section] = content
+	if m.int("device.rebroadcast_mode") == modeNone && slices.Contains(routerRoles, m.int("device.role")) {
+		m.set(Settings{"device.rebroadcast_mode": modeAll})
+	}
 	if m.int("device.role") != role {
 		m.set(roleDefaults[m.int("device.role")])
 	}

@@ -26,14 +26,14 @@ func TestAuditCommand(t *testing.T) {
 	s.says("cannot be used: device.rebroadcast_mode", "doctor")
 
 	preview := s.output("radio", "audit", "meshtastic")
-	if !strings.Contains(preview, "--fix sets it to ALL") || !strings.Contains(preview, "exit status 10") {
+	if !strings.Contains(preview, "--fix sets it to NONE") || !strings.Contains(preview, "exit status 10") {
 		t.Errorf("preview = %s\nwant the safe value and exit status 10", preview)
 	}
 	s.says("no radio of that name", "radio", "audit", "mesh")
 	s.says("lists no setting", "radio", "audit", "meshtastic", "--fix", "--keep", "bluetoth")
 
 	var result wire.RadioAudit
-	s.decode(&result, "radio", "audit", "meshtastic", "--fix", "--keep", "bluetooth.enabled")
+	s.decode(&result, "radio", "audit", "meshtastic", "--fix", "--keep", "bluetooth.enabled,channel.0.psk")
 	if want := []string{"device.rebroadcast_mode", "channel.0.position_precision", "device.role"}; !slices.Equal(result.Changed, want) {
 		t.Errorf("changed %q, want %q", result.Changed, want)
 	}

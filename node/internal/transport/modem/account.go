@@ -75,3 +75,21 @@ func (a *account) state(now time.Time) State {
 	}
 	return s
 }
+
+// extraAirtime is the part of a device's last airtime report that the node did not send: the device's
+// announcements, relayed packets and a paired phone's texts. The zero value is none.
+type extraAirtime struct {
+	amount   time.Duration
+	reported time.Time
+}
+
+// airtimeReportPeriod is how often a Meshtastic device reports its airtime.
+const airtimeReportPeriod = time.Minute
+
+// used returns the amount until all of it is an hour old.
+func (e extraAirtime) used(now time.Time) time.Duration {
+	if now.Sub(e.reported) >= time.Hour {
+		return 0
+	}
+	return e.amount
+}

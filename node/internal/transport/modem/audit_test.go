@@ -15,10 +15,11 @@ type (
 	values       = modems.Settings
 )
 
-// serious returns the findings other than notes, each as its level and setting.
+// serious returns the findings other than notes, each as its level and setting. It leaves out the
+// public channel that every simulated device has: see TestAnyPublicChannelIsADisclosure.
 func (s *station) serious() (list []string) {
 	for _, f := range s.Status().Findings {
-		if f.Level != Note {
+		if f.Level != Note && f.Code != codePublicReplies {
 			list = append(list, f.Level.String()+" "+f.Setting)
 		}
 	}
@@ -194,7 +195,7 @@ func TestAnAuditChangesOnlyWhatWasAsked(t *testing.T) {
 	onAir(t, func(t *testing.T, channel *modems.Air) {
 		kept := values{"device.tzdef": "SECRET", "network.wifi_psk": "SECRET", "mqtt.password": "SECRET", "security.private_key": "SECRET", "channel.0.name": "SECRET"}
 		s := attachMeshtastic(t, channel, deviceConfig{Factory: true, Settings: kept}, Config{})
-		s.mustFind("disclosure channel.0.position_precision", "disclosure device.role", "disclosure bluetooth.enabled")
+		s.mustFind("disclosure channel.0.position_precision", "disclosure device.role", "disclosure bluetooth.enabled", "warning device.rebroadcast_mode")
 		s.end.Set(values{"device.role": 1, "network.wifi_enabled": 1, "mqtt.enabled": 1, "security.packet_signature_policy": 2})
 		if changed, problem := s.Audit(t.Context(), nil); changed != nil || problem != nil || len(s.serious()) != 6 {
 			t.Fatalf("a preview changed %q and found %q (%v), want no change and 6 findings", changed, s.serious(), problem)

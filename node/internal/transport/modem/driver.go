@@ -53,7 +53,6 @@ type device struct {
 	warnings   []Problem
 	busyUntil  time.Time // it takes no frame before
 	spentUntil time.Time // by its own count the duty cycle is used up
-	lowUntil   time.Time // or nearly so
 
 	urgentOnlyUntil time.Time // other frames wait until then
 
@@ -68,6 +67,8 @@ type device struct {
 	frames  [][]byte
 	texts   []Text
 	refused []packet // to be sent again
+
+	reportedAirtime *time.Duration // all that it has sent in the last hour, by its own count
 }
 
 func newDriver(c Config, d *device) driver {

@@ -74,7 +74,7 @@ type meshtasticSession struct {
 
 func newMeshtastic(c Config, d *device) *meshtastic {
 	d.frameSize, d.overhead = 231, 24 // the firmware names 233, but refuses more than 231
-	d.share = 0.5                     // the rest is for the device's own traffic
+	d.share = 0.5                     // the rest is a margin, because the node cannot hold back the device's own traffic
 	d.autonomous, d.defers = true, true
 	return &meshtastic{device: d, wantChannel: c.Channel, hops: c.Hops, configured: d.region, lora: air.LongFast, names: nodeNames{}}
 }
@@ -302,10 +302,8 @@ func (m *meshtastic) fromDevice(now time.Time, port, request uint32, payload mes
 	case port == portRouting && request == m.lastID:
 		m.refusal(now, payload.uint(routingError))
 	case port == portTelemetry && payload.bytes(telemetryDevice) != nil:
-		m.lowUntil = now
-		if payload.bytes(telemetryDevice).float(metricsAirtime) > 0.9*m.region.DutyPercent {
-			m.lowUntil = now.Add(2 * time.Minute) // it reports every minute
-		}
+		percent := payload.bytes(telemetryDevice).float(metricsAirtime)
+		m.reportedAirtime = new(air.Budget(min(max(percent, 0), 100)))
 	}
 }
 

@@ -141,9 +141,16 @@ func (s *meshtasticSettings) requests(fix []Finding) (list []message) {
 	}
 	for _, sec := range order {
 		list = append(list, sec.request(edited[sec]))
-		if sec == sectionDevice { // a new role overwrites the rebroadcast mode, so it is set again
+		if sec == sectionDevice && s.roleOverridesMode(edited[sec]) {
 			list = append(list, sec.request(edited[sec]))
 		}
 	}
 	return list
+}
+
+// roleOverridesMode reports whether the firmware would not keep the rebroadcast mode in this device
+// section. It sets LOCAL_ONLY when the role becomes CLIENT_HIDDEN, so any other mode takes a second write.
+func (s *meshtasticSettings) roleOverridesMode(device message) bool {
+	becomesHidden := s.value(deviceRole) != roleHidden && device.uint(deviceRole.path[0]) == roleHidden
+	return becomesHidden && device.uint(rebroadcastMode.path[0]) != rebroadcastLocal
 }

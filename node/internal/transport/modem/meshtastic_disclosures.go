@@ -8,6 +8,8 @@ import (
 // PublicPosition is the code of the findings by which anybody can learn a device's position.
 const PublicPosition = "public-position"
 
+const codePublicReplies = "public-replies"
+
 // broadcasters are the modules that transmit on channel 0 by themselves.
 var broadcasters = []struct {
 	setting
@@ -65,13 +67,13 @@ func (in *inspection) checkBroadcasts() {
 		in.propose(Disclosure, "beacon", "enables a beacon, which can publish a channel's key and transmit on other frequencies",
 			fmt.Sprint(flags&^beaconBroadcast), edit{beaconFlags, int(flags &^ beaconBroadcast)})
 	}
-	for i := range maxChannels {
-		if in.channel(i).public() {
-			in.proposeOff(Disclosure, "mqtt", okToMQTT, "other people's gateways may copy the device's public packets to the internet")
-			in.report(Note, "public-replies", fmt.Sprintf("channel.%d.psk", i), "is no private key, so the device tells its name and telemetry to devices that ask, in any role",
-				"To prevent that, keep only channels with a random key.")
-			break
-		}
+	public := in.publicChannels()
+	if len(public) > 0 {
+		in.proposeOff(Disclosure, "mqtt", okToMQTT, "other people's gateways may copy the device's public packets to the internet")
+	}
+	for _, i := range public {
+		in.report(Disclosure, codePublicReplies, fmt.Sprintf("channel.%d.psk", i), "is no private key, so the device sends its name to every stranger whom it hears there, in any role",
+			"In the Meshtastic app, make a channel with a random key the primary one on all devices, and delete the public ones."+appHint)
 	}
 	if !in.channel(0).public() {
 		return

@@ -90,6 +90,9 @@ var (
 // ignoredNodes names a flag of the entries in the device's list of nodes, which is in no section.
 const ignoredNodes = "nodes.is_ignored"
 
+// routerRoles are ROUTER, REPEATER and ROUTER_LATE. In them the firmware replaces rebroadcastNone with ALL.
+var routerRoles = []uint32{2, 4, 11}
+
 // Values of settings.
 const (
 	roleMute       = 1
@@ -99,7 +102,6 @@ const (
 	roleLost       = 9
 	roleTAKTracker = 10
 
-	rebroadcastAll   = 0
 	rebroadcastLocal = 2
 	rebroadcastKnown = 3
 	rebroadcastNone  = 4

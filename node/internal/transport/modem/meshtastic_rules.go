@@ -34,6 +34,7 @@ func (in *inspection) run() []Finding {
 	}
 	in.checkTransmitter()
 	in.checkCarrier()
+	in.checkRelaying()
 	in.checkReception()
 	in.checkFrequency()
 	in.checkPower()
@@ -107,19 +108,36 @@ func (in *inspection) checkCarrier() {
 	}
 }
 
-// checkReception finds the settings by which the device discards frames before the node sees them.
-func (in *inspection) checkReception() {
+// checkRelaying keeps the device's duty cycle for the node. The device relays without asking the node, and once
+// it has reached the legal limit, it refuses even urgent frames for up to an hour.
+func (in *inspection) checkRelaying() {
+	// LOCAL_ONLY relays the packets of all the device's channels, so those of strangers on a public one.
+	safe, safeName := edit{rebroadcastMode, rebroadcastNone}, "NONE"
+	if in.hops > 0 && len(in.publicChannels()) == 0 {
+		safe, safeName = edit{rebroadcastMode, rebroadcastLocal}, "LOCAL_ONLY"
+	}
 	role, mode := in.value(deviceRole), in.value(rebroadcastMode)
+	relays := role != roleMute && mode != rebroadcastNone
 	switch {
 	case mode == rebroadcastCore:
-		in.propose(Fatal, "rebroadcast", "is CORE_PORTNUMS_ONLY, as the ROUTER role sets it, so the device discards all of Outrider's frames", "ALL", edit{rebroadcastMode, rebroadcastAll})
+		in.propose(Fatal, "rebroadcast", "is CORE_PORTNUMS_ONLY, as the ROUTER role sets it, so the device discards all of Outrider's frames", safeName, safe)
 	case mode == rebroadcastKnown:
-		in.propose(Fatal, "rebroadcast", "is KNOWN_ONLY, so the device discards the frames of every device whose name it has not heard", "LOCAL_ONLY", edit{rebroadcastMode, rebroadcastLocal})
+		in.propose(Fatal, "rebroadcast", "is KNOWN_ONLY, so the device discards the frames of every device whose name it has not heard", safeName, safe)
+	case relays && int(mode) != safe.value:
+		in.propose(Warning, "relays", "lets the device relay other people's packets, which can use up its airtime and block even FLASH messages", safeName, safe)
 	case in.hops > 0 && mode == rebroadcastNone:
 		in.report(Note, "no-relay", rebroadcastMode.name, "is NONE, so only the node relays frames, not its device", "")
 	case in.hops > 0 && role == roleMute:
 		in.report(Note, "no-relay", deviceRole.name, "is CLIENT_MUTE, so only the node relays frames, not its device", "")
 	}
+	if safe.value == rebroadcastNone && slices.Contains(routerRoles, role) {
+		in.propose(Warning, "relays", "is that of a router, in which the device cannot stop relaying", "CLIENT_HIDDEN", edit{deviceRole, roleHidden})
+	}
+}
+
+// checkReception finds further settings by which the device discards frames before the node sees them.
+func (in *inspection) checkReception() {
+	role := in.value(deviceRole)
 	if in.value(signaturePolicy) == signaturesStrict {
 		in.propose(Fatal, "signatures", "is STRICT, so the device discards all frames that are too long for its signature", "BALANCED", edit{signaturePolicy, signaturesBalanced})
 	}

@@ -118,6 +118,16 @@ func (s *meshtasticSettings) channel(index int) channelSlot {
 	return channelSlot{string(own.bytes(settingsName)), key, c.uint(channelRole) != 0}
 }
 
+// publicChannels returns the indexes of the channels that anybody can read and write.
+func (s *meshtasticSettings) publicChannels() (indexes []int) {
+	for i := range maxChannels {
+		if s.channel(i).public() {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
 func (s *meshtasticSettings) primary() int {
 	for i := range maxChannels {
 		if s.sections[channelSection(i)].uint(channelRole) == channelPrimary {

@@ -133,7 +133,7 @@ func TestPlainTexts(t *testing.T) {
 func TestSilenceStopsAMeshtasticDevicesOwnTraffic(t *testing.T) {
 	for _, firmware := range []string{"2.3.0", "2.8.0"} {
 		onAir(t, func(t *testing.T, channel *modems.Air) {
-			a := attachMeshtastic(t, channel, modems.MeshtasticConfig{Firmware: firmware, Telemetry: 7 * time.Minute}, Config{})
+			a := attachMeshtastic(t, channel, modems.MeshtasticConfig{Firmware: firmware, Telemetry: 7 * time.Minute, Settings: values{"device.rebroadcast_mode": rebroadcastLocal}}, Config{})
 			b := attachMeshtastic(t, channel, modems.MeshtasticConfig{}, Config{Hops: 3})
 			mustCarry(t, b, a, []byte("repeated"))
 			pass(10 * time.Minute)

@@ -53,6 +53,7 @@ type Modem struct {
 	driver  driver
 	device  device
 	account account
+	extra   extraAirtime
 	pacer   pacer
 	queue   []packet
 	health  health
@@ -131,7 +132,8 @@ func (m *Modem) Wait(size int, urgent bool) (time.Duration, Hold) {
 	return 0, ""
 }
 
-// barred returns for how long that much airtime may not be used.
+// barred returns for how long that much airtime may not be used. The device's own traffic counts against
+// routine frames only: it must not block an urgent frame that the device would still send.
 func (m *Modem) barred(now time.Time, cost time.Duration, urgent bool) (time.Duration, Hold) {
 	switch {
 	case m.device.silent:
@@ -141,10 +143,14 @@ func (m *Modem) barred(now time.Time, cost time.Duration, urgent bool) (time.Dur
 	}
 	wait, budget := m.device.spentUntil.Sub(now), air.Budget(m.duty())
 	if !urgent {
-		wait, budget = max(wait, m.device.lowUntil.Sub(now)), budget-budget/10
+		budget -= budget / 10
 	}
-	if m.duty() < 100 {
-		wait = max(wait, m.account.wait(now, cost, budget))
+	if m.duty() >= 100 {
+		return wait, HoldDuty
+	}
+	wait = max(wait, m.account.wait(now, cost, budget))
+	if extra := m.extra.used(now); !urgent && extra > 0 {
+		wait = max(wait, min(m.account.wait(now, cost+extra, budget), airtimeReportPeriod))
 	}
 	return wait, HoldDuty
 }

@@ -251,6 +251,10 @@ func (m *Modem) deliver() {
 			m.queue = slices.Insert(m.queue, len(m.ahead(true)), p)
 		}
 	}
+	if d.reportedAirtime != nil {
+		m.extra = extraAirtime{amount: max(0, *d.reportedAirtime-m.account.used(now)), reported: now}
+		d.reportedAirtime = nil
+	}
 	texts := d.texts
 	d.frames = nil
 	d.refused = nil

@@ -29,7 +29,7 @@ type Status struct {
 	Channels                 []string // of a Meshtastic device
 
 	DutyPercent  float64       // that the node may use
-	Used, Budget time.Duration // airtime in the last hour
+	Used, Budget time.Duration // airtime in the last hour, including the device's own traffic
 	Queued       int
 
 	Sent, Received uint64
@@ -45,6 +45,9 @@ type Status struct {
 
 // maxNoise is how many bytes without a frame suggest a wrong setting.
 const maxNoise = 4096
+
+// notableExtraShare is the part of the budget from which the device's own traffic is reported.
+const notableExtraShare = 0.25
 
 // health is what a modem has seen over all its connections.
 type health struct {
@@ -71,7 +74,7 @@ func (m *Modem) Status() Status {
 		Up: d.up, Problem: d.problem, Warnings: m.warnings(now), Findings: slices.Clone(d.findings), Tuning: d.tuning,
 		Firmware: d.firmware, Region: d.region.Name, Preset: d.preset,
 		Channels:    slices.DeleteFunc(slices.Clone(d.channels), func(name string) bool { return name == "" }),
-		DutyPercent: m.duty(), Used: m.account.used(now), Budget: air.Budget(m.duty()), Queued: len(m.queue),
+		DutyPercent: m.duty(), Used: m.account.used(now) + m.extra.used(now), Budget: air.Budget(m.duty()), Queued: len(m.queue),
 		Sent: h.sent, Received: h.received, Damaged: d.damaged, Dropped: h.dropped, Reopened: max(h.opened, 1) - 1,
 		RSSI: d.rssi, SNR: d.snr,
 		Silent: d.silent, Quiet: d.silent && !d.autonomous && !h.writing && !m.pacer.free.After(now),
@@ -94,8 +97,11 @@ func (m *Modem) warnings(now time.Time) []Problem {
 		"Check cable and power. Over TCP, close other apps: a device may serve only one client.")
 	warn(d.noise >= maxNoise, "noise", "the device sends data, but no valid frames",
 		"Check the baud rate and the kind of radio. A TNC must be in KISS mode.")
-	warn(d.spentUntil.After(now), "device-duty", "the device has used up its duty cycle",
-		"Messages wait. Lower its own position and telemetry rates, or set device.rebroadcast_mode to NONE.")
+	const ownTrafficFix = "Lower its own position and telemetry rates, or set device.rebroadcast_mode to NONE."
+	extra := m.extra.used(now)
+	warn(m.duty() < 100 && extra > air.Budget(m.duty()*notableExtraShare), "device-airtime",
+		fmt.Sprintf("the device's own and relayed packets took %v of the last hour, which counts against the budget", extra.Round(time.Second)), ownTrafficFix)
+	warn(d.spentUntil.After(now), "device-duty", "the device has used up its duty cycle", "Messages wait. "+ownTrafficFix)
 	warn(m.driver.airtime(d.frameSize) > air.Budget(m.duty())*9/10, "small-budget", "a full frame takes more airtime than an hour's budget",
 		"Choose a faster preset or a higher duty cycle.")
 	warn(m.health.unsaved != nil, "unsaved", fmt.Sprintf("the airtime account cannot be saved: %v", m.health.unsaved),
