@@ -135,6 +135,9 @@ func (g *gates) Now() time.Time { return g.env.cfg.Now() }
 // CertificateTime gives the feeds the time by which they judge a server's certificate.
 func (g *gates) CertificateTime() time.Time { return g.env.cfg.ErasureTime() }
 
+// ID gives the feeds a value that differs between nodes, from which they derive their names at servers.
+func (g *gates) ID() string { return g.env.tag }
+
 // Devices implements feed.Node. It maps the uid of each connected device to its user's uid.
 func (g *gates) Devices() map[string]string {
 	users := map[string]string{}

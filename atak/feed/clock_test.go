@@ -53,7 +53,7 @@ func TestAnAlertIsCurrentAtAServerThatIsAhead(t *testing.T) {
 	r.says("OUTRIDER-a", stream.Now("help", "b-a-o-tbl", time.Minute))
 	pong := stream.Now("takPong", stream.TypePong, time.Minute).Shifted(months)
 	_, _ = conn.Write(tak.AppendDocument(nil, pong.XML())) // the read reports a failure
-	in := stream.Patient(conn, silentTime)
+	in := stream.Patient(conn, time.Minute)
 	defer in.Release()
 	for {
 		m, err := in.Next()

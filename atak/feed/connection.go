@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 )
@@ -119,7 +120,7 @@ func (f *Feed) probe(ctx context.Context) error {
 		return fmt.Errorf("no TLS connection to the server; check its port and its trust store: %w", err)
 	}
 	defer conn.Close()
-	ping := stream.Now("outrider-"+f.Name+"-ping", stream.TypePing, pingTime)
+	ping := uplink.Ping("outrider-" + f.Name)
 	_, _ = conn.Write(tak.AppendDocument(nil, ping.XML())) // the read gives the better error
 	in := stream.Patient(conn, probeTime)
 	defer in.Release()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 )
@@ -28,8 +29,7 @@ const (
 	chatInterval = time.Second // rate limit for chats and alerts
 	chatBurst    = 20
 
-	ourUID = "OUTRIDER"  // prefix of the uids of the network's people, groups and nodes
-	ourTag = "Outrider-" // prefix of the nodes' flow tags
+	ourUID = "OUTRIDER" // prefix of the uids of the network's people, groups and nodes
 )
 
 var errNotClear = errors.New("nothing leaves: no policy names the group; an admin does that with outrider policy set GROUP --in-the-clear TITLE")
@@ -155,7 +155,7 @@ func (in *intake) admit(j *job) bool {
 	kind := kindOf(&j.Event)
 	callsigns, uids, other := j.Dests()
 	switch {
-	case fromANode(&j.Event), j.Find("link").Attr("uid") == stream.NodeUID, strings.HasPrefix(j.Type, "t-x-c-t"), strings.HasPrefix(j.Type, "t-x-takp"), kind == stream.Chat && j.Type != chatType:
+	case uplink.IsTagged(&j.Event), j.Find("link").Attr("uid") == stream.NodeUID, strings.HasPrefix(j.Type, "t-x-c-t"), strings.HasPrefix(j.Type, "t-x-takp"), kind == stream.Chat && j.Type != chatType:
 	case strings.HasPrefix(subjectUID(&j.Event), ourUID):
 		in.refuse(*j, stream.Forbidden, "its uid is one of the network's own")
 	case other || len(callsigns)+len(uids) > 0, j.Type == chatType && !toAll(&j.Event):
@@ -244,16 +244,6 @@ func (in *intake) carry(j job) {
 		}
 	}
 }
-
-// fromANode reports whether an event has the flow tag of an Outrider node. A flow tag is the
-// mark that a CoT server adds to the events that it forwards, so such an event has left the
-// network before.
-func fromANode(e *cot.Event) bool {
-	tags := e.Find("_flow-tags_")
-	return tags != nil && slices.ContainsFunc(tags.Attrs, isOurTag)
-}
-
-func isOurTag(a cot.Attr) bool { return strings.HasPrefix(a.Name, ourTag) }
 
 // toAll reports whether a chat is addressed to everybody.
 func toAll(e *cot.Event) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
 	"outrider/mesh/wake"
 )
@@ -170,19 +171,7 @@ func (o *outlet) mayExport(ctx context.Context, j job) bool {
 
 // tagged returns a broadcast: the event with the flow tag, and without its addressees.
 func tagged(e cot.Event) cot.Event {
-	e = withFlowTag(e)
+	e = uplink.Tag(e)
 	e.Detail = slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return d.Name == "marti" })
-	return e
-}
-
-// withFlowTag returns an event with the flow tag (CoT's mark of a forwarding server) by which every
-// node recognises an export. It removes the flow tags that identify individual nodes.
-func withFlowTag(e cot.Event) cot.Event {
-	tags := cot.E("_flow-tags_")
-	if old := e.Find(tags.Name); old != nil {
-		tags.Attrs = slices.DeleteFunc(slices.Clone(old.Attrs), isOurTag)
-	}
-	tags.Attrs = append(tags.Attrs, cot.Attr{Name: ourTag + "gateway", Value: e.Time.UTC().Format(time.RFC3339)})
-	e.Detail = append(slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool { return d.Name == tags.Name }), tags)
 	return e
 }

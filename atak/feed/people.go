@@ -28,6 +28,9 @@ type Status struct {
 	// Members are the users whose policy names the gateway user, and Online those whom this feed
 	// has connected to the server. Waiting counts unconfirmed texts and files.
 	Members, Online, Contacts, Waiting int
+	// Answers means that the server has accepted the connection. Connected needs more: that it has
+	// forwarded an event lately.
+	Answers bool
 }
 
 // Status returns the state of a feed that has a Connection.
@@ -37,7 +40,11 @@ func (f *Feed) Status() Status {
 		s = g.Status()
 	}
 	pin, _ := f.pin() // an error is the feed's fault
-	return Status{s.Connected, pin, cmp.Or(f.Fault(), s.Fault), s.Members, s.Online, s.Contacts, s.Waiting}
+	fault := cmp.Or(f.Fault(), s.Fault)
+	if fault == "" && !s.Answers {
+		fault = "the server has not answered yet"
+	}
+	return Status{s.Connected, pin, fault, s.Members, s.Online, s.Contacts, s.Waiting, s.Answers}
 }
 
 // newGateway returns the part of a feed that carries contacts, or nil unless the feed has a Connection.
@@ -48,7 +55,7 @@ func (o *outlet) newGateway() *hq.Gateway {
 	}
 	files := o.atPort(o.Connection.FilesPort)
 	g := hq.New(hq.Config{
-		Open: user.Host, Dial: o.dial, FilesAddress: files, Tag: withFlowTag, IsTagged: fromANode, Losses: o.Losses,
+		Open: user.Host, Dial: o.dial, FilesAddress: files, Losses: o.Losses,
 		DialFiles: func(ctx context.Context) (net.Conn, error) {
 			return o.dialAt(ctx, net.Dialer{Control: inflight.StartSmall}, files)
 		},
@@ -99,16 +106,4 @@ func (o *outlet) fromServer(ctx context.Context, j job) {
 		return
 	}
 	g.Relay(hq.Broadcast{Key: fmt.Sprint(versionOf(&j.Event), j.Time.UnixMilli()), Track: stream.IsPosition(&j.Event), Size: j.size, Forward: func() { o.carry(j) }})
-}
-
-// writeAll writes a gateway's events to the server, until ctx ends.
-func writeAll(ctx context.Context, events <-chan cot.Event, write func(cot.Event) bool) {
-	for {
-		select {
-		case e := <-events:
-			write(withFlowTag(e))
-		case <-ctx.Done():
-			return
-		}
-	}
 }

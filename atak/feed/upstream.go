@@ -3,6 +3,7 @@ package feed
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,18 +19,12 @@ import (
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/atak/cot"
-	"outrider/atak/internal/hq"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
-	"outrider/atak/tak"
 	"outrider/mesh/egress"
-	"outrider/offline/inflight"
 )
 
-const (
-	pingTime   = 10 * time.Second
-	silentTime = 45 * time.Second // a server that is silent this long is disconnected
-	dialTime   = 20 * time.Second
-)
+const dialTime = 20 * time.Second
 
 // upstream runs the feed as a client of another TAK server. The feed's outlet imports and
 // exports the events. Exports wait in memory while the server is unreachable.
@@ -53,70 +49,62 @@ func (f *Feed) upstream(ctx context.Context) {
 			return err
 		})
 	})
-	f.persist(ctx, o.connect)
+	name := f.serverName()
+	f.persist(ctx, func(ctx context.Context) error { return o.connect(ctx, name) })
 }
 
-// connect exchanges events with the server over one connection, until the connection fails or
-// ctx ends.
-func (o *outlet) connect(ctx context.Context) error {
-	conn, err := o.dial(ctx)
-	if err != nil {
-		return fmt.Errorf("cannot reach the server: %w", err)
+// connect exchanges events with the server over one connection, until that fails or ctx ends.
+func (o *outlet) connect(ctx context.Context, name string) error {
+	up := func(*uplink.Conn) {}
+	if g := o.people.Load(); g != nil {
+		up = g.Connected
+		defer g.Disconnected()
 	}
+	return uplink.New(ctx, uplink.Config{
+		Dial: o.dial, Hello: uplink.Hello(ourUID+".feed."+name, "Outrider-"+name), Up: up, Serve: o.serve,
+		ClockAhead: func() time.Duration { return time.Until(o.now()).Round(time.Second) },
+		Hear:       func(e cot.Event, size int) { o.fromServer(ctx, job{Event: e, size: size}) },
+		Drop:       func(kind stream.Kind, reason stream.Reason) { o.Losses.Add(kind, reason, 1) },
+	}).Run()
+}
+
+// serverName returns the pseudonym under which the feed announces itself. It differs between nodes.
+// If the Node has a method ID, it outlasts a restart, because OpenTAKServer keeps a record of each name.
+func (f *Feed) serverName() string {
+	id := rand.Text()
+	if node, ok := f.Node.(interface{ ID() string }); ok {
+		id = node.ID()
+	}
+	return fmt.Sprintf("%08x", uint32(digestOf(id, f.Name)))
+}
+
+// serve exports events over a connection that the server has accepted, until ctx ends with it.
+func (o *outlet) serve(ctx context.Context, conn *uplink.Conn) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	context.AfterFunc(ctx, func() { conn.Close() })
-	var clock hq.ServerClock
-	var writing sync.Mutex
-	write := func(e cot.Event) bool {
-		writing.Lock()
-		defer writing.Unlock()
-		err := conn.SetWriteDeadline(time.Now().Add(silentTime))
-		if err == nil {
-			_, err = conn.Write(tak.AppendDocument(nil, e.XML()))
-		}
-		if err != nil {
-			stop()
-		}
-		return err == nil
-	}
+	workers.Go(func() { o.reportFaults(ctx, o.group) })
 	workers.Go(func() {
-		every(ctx, pingTime, func() { write(stream.Now("outrider-"+o.Name+"-ping", stream.TypePing, pingTime)) })
+		o.repeatAlerts(ctx, func(alerts []job) {
+			for _, j := range alerts {
+				o.export(j, true)
+			}
+		})
 	})
-	// Only an event from the server shows that it has accepted our certificate.
-	accepted := sync.OnceFunc(func() {
-		if g := o.people.Load(); g != nil {
-			events := g.Connected()
-			workers.Go(func() {
-				defer g.Disconnected()
-				writeAll(ctx, events, write)
-			})
+	o.out.runPaced(ctx, conn.Backlog, func(j job) {
+		if ctx.Err() == nil && !o.mayExport(context.WithoutCancel(ctx), j) {
+			return
 		}
-		workers.Go(func() { o.reportFaults(ctx, o.group) })
-		workers.Go(func() {
-			o.repeatAlerts(ctx, func(alerts []job) {
-				for _, j := range alerts {
-					o.export(j, true)
-				}
-			})
-		})
-		workers.Go(func() {
-			socket := inflight.SocketOf(conn)
-			o.out.runPaced(ctx, func() time.Duration { return socket.Pause(0) }, func(j job) {
-				if ctx.Err() != nil || o.mayExport(context.WithoutCancel(ctx), j) && !write(j.Shifted(clock.Lead(o.now()))) {
-					o.queue(j) // for the next connection
-				}
-			})
-		})
+		if ctx.Err() != nil || !conn.Write(withoutDevice(j.Event)) {
+			o.queue(j) // for the next connection
+		}
 	})
-	err = o.events(stream.Patient(conn, silentTime), nil, func(j job) {
-		clock.Observe(&j.Event)
-		accepted()
-		o.fromServer(ctx, j)
-	})
-	return fmt.Errorf("the connection to the server has ended: %w", err)
+}
+
+// withoutDevice removes the element by which taky takes a position for the connection's own. It would
+// then send that user's direct messages to the feed.
+func withoutDevice(e cot.Event) cot.Event {
+	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool { return d.Name == "takv" })
+	return e
 }
 
 func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
@@ -197,6 +185,8 @@ func (f *Feed) serverTLS(cert tls.Certificate, trusted []*x509.Certificate, pin 
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS12,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
+		// OpenTAKServer decodes each record as UTF-8, and fails if one ends within a character.
+		DynamicRecordSizingDisabled: true,
 		// A TAK server's certificate seldom names the address at which the server is reached.
 		// So, as in ATAK, the chain is verified and the name is not. The same CA also signs the
 		// server's clients, so the pin (the hash of the server's public key) keeps a client

@@ -10,6 +10,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/takclient"
+	"outrider/field-tests/takserver"
 	"outrider/field-tests/takserver/site"
 )
 
@@ -17,7 +18,7 @@ import (
 // client COMMAND at the far end. An emergency alert takes the place of FLASH.
 func toHeadquarters(s *stage) []direction {
 	const contact = "COMMAND (not end-to-end)"
-	pkg, options := site.Start(s.T, s.world.Node("far"), s.addr("far"))
+	pkg, options := site.Start(s.T, s.world.Node("far"), s.addr("far"), takserver.TAKServer)
 	b := s.box("near", "alpha", "[atak]\nenabled = true\nlisten = \"127.0.0.1:8089\"\nlisten_https = \"127.0.0.1:8443\"\n")
 	s.Found(b, "eagle", "alice")
 	s.Must(b.HostUser(s.Step(), "tower"))

@@ -19,6 +19,9 @@ type record struct {
 // serveArchive answers GET /Marti/api/cot/sa with the events of at most a day, newest first and with
 // their <marti> elements. Unless isFiltered is false, it has only positions and chat.
 func (s *Server) serveArchive(w http.ResponseWriter, r *http.Request) {
+	if s.Program == OpenTAKServer {
+		return // it has the route, with an empty answer
+	}
 	query := r.URL.Query()
 	start, badStart := time.Parse(time.RFC3339, query.Get("start"))
 	end, badEnd := time.Parse(time.RFC3339, query.Get("end"))
@@ -35,7 +38,7 @@ func (s *Server) serveArchive(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	s.mu.Unlock()
-	if s.Goatak || s.NoArchive || events.Len() == 0 {
+	if s.Program != TAKServer || s.NoArchive || events.Len() == 0 {
 		w.WriteHeader(http.StatusNotFound)
 		return
 	}

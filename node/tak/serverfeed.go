@@ -48,7 +48,7 @@ func (s *serverFeed) status() (out wire.TAKServer) {
 	}
 	st := s.feed.Status()
 	out = wire.TAKServer{
-		Address: s.feed.Remote, Pin: st.Pin, Connected: st.Connected, Fault: st.Fault,
+		Address: s.feed.Remote, Pin: st.Pin, Answers: st.Answers, Connected: st.Connected, Fault: st.Fault,
 		Members: st.Members, Online: st.Online, Contacts: st.Contacts, Waiting: st.Waiting,
 	}
 	if s.feed.Out {

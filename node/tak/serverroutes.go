@@ -11,7 +11,8 @@ import (
 func (s *Service) serverRoutes() (t httpd.Table) {
 	t.Handle("GET /v1/atak/server", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return s.serverStatus(), nil })).Describe(httpd.Doc{
 		Summary: "Show the connection to a TAK server", Response: wire.TAKServer{},
-		Text: "`address` is missing if the node has no connection. `members` counts the users whose policy names this gateway, " +
+		Text: "`address` is missing if the node has no connection. `answers` means that the server has accepted the connection, and `connected` " +
+			"that it has also forwarded an event in the last four minutes. `members` counts the users whose policy names this gateway, " +
 			"`online` those whom it has connected to the server, `contacts` the server's people, and `waiting` the " +
 			"unconfirmed texts and files. `fault` says what does not work.",
 	})

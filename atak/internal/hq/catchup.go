@@ -58,14 +58,13 @@ func (cu *catchUp) step(ctx context.Context) (events []memberEvent) {
 	return events
 }
 
-// begin prepares a search for the members who have a new connection. It waits for a connection's
-// second pong, because the server writes its archive with a delay.
+// begin prepares a search for the members who have a new connection.
 func (cu *catchUp) begin() {
 	cu.links = nil
 	s := &archiveSearch{isTagged: cu.isTagged, handled: map[string]bool{}}
 	var times []time.Time
 	for uid, m := range cu.members.byUID {
-		if since, known := cu.covered[uid]; known && m.online() && !m.link.caughtUp && m.link.pongs.Load() > 1 {
+		if since, known := cu.covered[uid]; known && m.online() && !m.link.caughtUp && m.link.archiveIsComplete() {
 			cu.links = append(cu.links, m.link)
 			s.members = append(s.members, m.party())
 			s.to = m.link.serverTime().Add(outageMargin)

@@ -2,7 +2,6 @@ package hq
 
 import (
 	"bytes"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 )
 
 func sendOrders(hq *device, s *takserver.Server) {
-	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/Marti/sync/missionupload?hash="+hashOf("orders"), strings.NewReader("orders")))
+	upload(s, "orders.zip", hashOf("orders"), "orders")
 	hq.send(chatEvent(command, alice, "1", "first", time.Now()))
 	hq.send(chatEvent(command, alice, "2", "second", time.Now()))
 	hq.send(offerEvent(command, alice, "3", share{Name: "orders.zip", Hash: hashOf("orders")}))
@@ -57,7 +56,7 @@ func TestWhatTheServerGotDuringAnOutageArrives(t *testing.T) {
 }
 
 func TestWhatTheServerDidNotKeepGetsNoReceipt(t *testing.T) {
-	for s, kept := range map[*takserver.Server]int{{NoArchive: true}: 0, {Goatak: true}: 2} {
+	for s, kept := range map[*takserver.Server]int{{NoArchive: true}: 0, {Program: takserver.OpenTAKServer}: 0, {Program: takserver.Taky}: 0, {Program: takserver.Goatak}: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			n, hq := newNode(t, s, "tower"), newCommand(t, s)
 			n.stop()

@@ -82,12 +82,18 @@ func ackEvent(from, to party, id string, f share, failure string) cot.Event {
 func presenceEvent(who party, track cot.Event) cot.Event {
 	e := track
 	if time.Since(track.Stale) > staleTrackTime {
-		e = stream.Now(who.UID, board.UsualType, 3*presenceInterval, cot.E("__group", "name", "Cyan", "role", "Team Member"), cot.E("takv", "platform", "Outrider"))
+		e = stream.Now(who.UID, board.UsualType, 3*presenceInterval)
 		e.How = "h-g-i-g-o"
 		e.Time = cmp.Or(track.Time, e.Time.Add(-eventLife)).Add(time.Millisecond)
 	}
 	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool { return d.Name == "contact" || d.Name == "uid" || d.Name == "remarks" })
 	e.Detail = append(e.Detail, cot.E("contact", "callsign", who.Callsign, "endpoint", board.ViaServer), cot.E("uid", "Droid", who.Callsign))
+	// taky routes to a connection only after a position with both of these elements.
+	for _, required := range []cot.Element{cot.E("__group", "name", "Cyan", "role", "Team Member"), cot.E("takv", "platform", "Outrider")} {
+		if e.Find(required.Name) == nil {
+			e.Detail = append(e.Detail, required)
+		}
+	}
 	if own := track.Callsign(); own != "" && own != who.Callsign {
 		e.Detail = append(e.Detail, cot.Element{Name: "remarks", Text: own})
 	}

@@ -29,6 +29,8 @@ const (
 	errNoFile = Refusal("the TAK server does not have the file")
 )
 
+var errServerFault = errors.New("the TAK server cannot answer at present")
+
 // A fileServer is a client of the server's HTTPS port. It contacts only that address, whatever URL
 // an offer or a redirect names.
 type fileServer struct {
@@ -110,7 +112,7 @@ func (fs *fileServer) open(ctx context.Context, method, path string, body payloa
 	case status == http.StatusNotFound:
 		return nil, errNoFile
 	case status >= 500, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests:
-		return nil, fmt.Errorf("the TAK server answers with status %d", status)
+		return nil, fmt.Errorf("%w: status %d", errServerFault, status)
 	}
 	return nil, Refusal(fmt.Sprintf("the TAK server refuses the file with status %d", status))
 }
@@ -132,12 +134,11 @@ func (fs *fileServer) upload(ctx context.Context, p Package, creator string) (sh
 	where, err := fs.call(ctx, http.MethodGet, "sync/missionquery?hash="+p.Hash, payload{})
 	if errors.Is(err, errNoFile) {
 		fs.uploading.set(p.Hash, true)
-		query := url.Values{"hash": {p.Hash}, "filename": {p.Name}, "creatorUid": {creator}}
+		query := url.Values{"hash": {p.Hash}, "filename": {storedName(p.Hash)}, "creatorUid": {creator}}
 		where, err = fs.call(ctx, http.MethodPost, "sync/missionupload?"+query.Encode(), formOf(p))
 	}
 	if _, ours := fs.uploading.get(p.Hash); ours && err == nil {
-		const private = "private"
-		_, err = fs.call(ctx, http.MethodPut, "api/sync/metadata/"+p.Hash+"/tool", payload{strings.NewReader(private), int64(len(private)), "text/plain"})
+		err = fs.hide(ctx, p.Hash)
 	}
 	if _, refused := errors.AsType[Refusal](err); err == nil || refused {
 		fs.uploading.delete(p.Hash)
@@ -148,10 +149,21 @@ func (fs *fileServer) upload(ctx context.Context, p Package, creator string) (sh
 	return share{p.Name, p.Hash, p.Size, where}, err
 }
 
+// hide asks the server to take a file off its public list. A refusal is no error, because the server
+// has the file by then, and exposure tells the result.
+func (fs *fileServer) hide(ctx context.Context, hash string) error {
+	const private = "private"
+	_, err := fs.call(ctx, http.MethodPut, "api/sync/metadata/"+hash+"/tool", payload{strings.NewReader(private), int64(len(private)), "text/plain"})
+	if _, refused := errors.AsType[Refusal](err); refused && !errors.Is(err, errNoFile) {
+		return nil
+	}
+	return err
+}
+
 func formOf(p Package) payload {
 	var frame bytes.Buffer // writing to it cannot fail
 	form := multipart.NewWriter(&frame)
-	_, _ = form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {multipart.FileContentDisposition("assetfile", p.Name)}, "Content-Type": {depot.PackageType}})
+	_, _ = form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {multipart.FileContentDisposition("assetfile", storedName(p.Hash))}, "Content-Type": {depot.PackageType}})
 	head := frame.Len()
 	_ = form.Close()
 	b := frame.Bytes()
@@ -160,8 +172,14 @@ func formOf(p Package) payload {
 
 // download opens a file. Its reader ends with an error unless the content has the hash.
 func (fs *fileServer) download(ctx context.Context, sha string) (io.ReadCloser, error) {
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: limitServer})
-	body, err := fs.open(ctx, http.MethodGet, "sync/content?hash="+url.QueryEscape(sha), payload{})
+	limited := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: limitServer})
+	body, err := fs.open(limited, http.MethodGet, "sync/content?hash="+url.QueryEscape(sha), payload{})
+	if errors.Is(err, errServerFault) { // taky answers like this for a file that it lacks
+		_, missing := fs.call(ctx, http.MethodGet, "sync/missionquery?hash="+url.QueryEscape(sha), payload{})
+		if errors.Is(missing, errNoFile) {
+			return nil, errNoFile
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

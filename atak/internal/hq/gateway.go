@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
 )
 
@@ -19,17 +20,7 @@ type Config struct {
 	Dial, DialFiles func(context.Context) (net.Conn, error)
 	FilesAddress    string
 
-	// Tag marks an event as exported by a node, and IsTagged recognises the mark.
-	Tag      func(cot.Event) cot.Event
-	IsTagged func(*cot.Event) bool
-	Losses   *stream.Losses
-}
-
-// Status is a snapshot of a gateway.
-type Status struct {
-	Connected                          bool
-	Members, Online, Contacts, Waiting int
-	Fault                              string
+	Losses *stream.Losses
 }
 
 // A Gateway is safe for concurrent use. Its methods queue their input for the goroutine of Run.
@@ -40,7 +31,7 @@ type Gateway struct {
 
 // ports holds the queues and flags between a Gateway and its loop.
 type ports struct {
-	connection atomic.Pointer[connection] // nil while the server is unreachable
+	connection atomic.Pointer[uplink.Conn] // nil while the server is unreachable
 	heard      chan cot.Event
 	broadcasts chan Broadcast
 	tracks     chan cot.Event
@@ -50,9 +41,6 @@ type ports struct {
 	woken      chan struct{}
 	status     atomic.Pointer[Status]
 }
-
-// A connection is the send queue of the feed's own connection to the server.
-type connection struct{ out chan cot.Event }
 
 // New returns a gateway that is not running yet.
 func New(c Config) *Gateway {
@@ -80,13 +68,11 @@ func (g *Gateway) Run(ctx context.Context) {
 	}
 }
 
-// Connected says that the server has accepted the feed's connection. The feed writes the returned
-// events to it, until it calls Disconnected.
-func (g *Gateway) Connected() <-chan cot.Event {
-	c := &connection{make(chan cot.Event, 4*sendBurst)}
+// Connected says that the server has accepted the feed's connection. The gateway sends on it until
+// Disconnected is called, and may close it.
+func (g *Gateway) Connected(c *uplink.Conn) {
 	g.ports.connection.Store(c)
 	g.ports.wake()
-	return c.out
 }
 
 // Disconnected says that the feed's connection has ended.

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 )
 
 // Limits of a gateway.
@@ -31,7 +32,8 @@ const (
 	maxMembers  = 100 // each has a connection to the server
 	MaxContacts = 200
 	maxPending  = 2000 // texts, files and receipts that wait in each direction
-	maxID       = 256  // bytes of a uid or message id from the server
+	maxEvent    = uplink.MaxEvent
+	maxID       = 256 // bytes of a uid or message id from the server
 )
 
 // A Host is the unlocked gateway user. People are identified by their CoT uids, and the parameter

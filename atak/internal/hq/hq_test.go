@@ -1,9 +1,7 @@
 package hq
 
 import (
-	"net/http/httptest"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,7 +19,7 @@ func trackOf(who party, lat float64) cot.Event {
 }
 
 func TestEachMemberGetsTheirOwnChatAndObjects(t *testing.T) {
-	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		expect(t, n.lines(), 2, "contacts [COMMAND]")
 		for range 2 {
 			hq.send(chatEvent(command, alice, "1", "for alice", time.Now()))
@@ -53,7 +51,7 @@ func TestEachMemberGetsTheirOwnChatAndObjects(t *testing.T) {
 }
 
 func TestATextWaitsForItsContactAndItsReceipt(t *testing.T) {
-	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		hq.Close()
 		synctest.Wait()
 		n.receive(Message{ID: "1", Peer: alice.UID, Text: "[command] first"})
@@ -89,7 +87,7 @@ func TestATextWaitsForItsContactAndItsReceipt(t *testing.T) {
 }
 
 func TestOnlyInformedMembersDataLeaves(t *testing.T) {
-	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		carol := party{"OUTRIDER-c", "carol"}
 		n.Moved(trackOf(alice, 11))
 		n.Moved(trackOf(carol, 11))
@@ -108,7 +106,9 @@ func TestOnlyInformedMembersDataLeaves(t *testing.T) {
 		n.Moved(trackOf(alice, 11))
 		n.receive(Message{ID: "4", Peer: alice.UID, Text: "[COMMAND] secret"})
 		hq.stay(moment)
-		expect(t, hq.lines(), 2, "t-x-d-d")
+		if got := n.server.Callsigns(); slices.Contains(got, alice.Callsign) || slices.Contains(got, bob.Callsign) {
+			t.Errorf("the server has connections of %q, want none of a former member", got)
+		}
 		expect(t, n.lines(), 4, "was not forwarded")
 		for _, secret := range []string{`lat="11`, "secret", carol.UID} {
 			expect(t, hq.lines(), 0, secret)
@@ -118,7 +118,7 @@ func TestOnlyInformedMembersDataLeaves(t *testing.T) {
 
 func TestATextThatHasLeftIsNotCalledUnsent(t *testing.T) {
 	for restart, want := range map[bool]string{false: "was sent to the server", true: "may have reached the server"} {
-		onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+		onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 			n.receive(Message{ID: "1", Peer: alice.UID, Text: "[COMMAND] unanswered"})
 			hq.stay(moment)
 			expect(t, hq.lines(), 1, "unanswered", digest("1"))
@@ -139,7 +139,7 @@ func TestATextThatHasLeftIsNotCalledUnsent(t *testing.T) {
 }
 
 func TestAnEditedTextThatHasLeftIsNotCalledUnsent(t *testing.T) {
-	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		n.receive(Message{ID: "1", Peer: alice.UID, Text: "[COMMAND] unanswered"})
 		hq.stay(moment)
 		expect(t, hq.lines(), 1, "unanswered", digest("1"))
@@ -191,9 +191,9 @@ func TestEachEndOfAMessageSaysWhetherItHasLeft(t *testing.T) {
 }
 
 func TestFilesWaitAndAreVerified(t *testing.T) {
-	onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		for hash, body := range map[string]string{hashOf("orders"): "orders", hashOf("map"): "other bytes"} {
-			n.server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/Marti/sync/missionupload?hash="+hash, strings.NewReader(body)))
+			upload(n.server, body+".zip", hash, body)
 		}
 		unlock := n.lock()
 		n.noFiles = true
@@ -208,7 +208,7 @@ func TestFilesWaitAndAreVerified(t *testing.T) {
 		n.noFiles = false
 		n.start(t)
 		hq.stay(2 * moment)
-		expect(t, n.lines(), 1, ".zip")
+		expect(t, n.lines(), 1, alice.UID, ".zip")
 		expect(t, n.lines(), 1, alice.UID, "[COMMAND] orders.zip orders")
 		expect(t, hq.lines(), 2, `success="false"`)
 		expect(t, hq.lines(), 0, `success="true"`)
@@ -217,20 +217,16 @@ func TestFilesWaitAndAreVerified(t *testing.T) {
 		hq.send(ackEvent(command, bob, digest("photo"), share{}, "no space"))
 		hq.stay(fileRetry)
 		expect(t, hq.lines(), 1, `success="true"`)
-		expect(t, hq.lines(), 2, typeOffer, "content?hash="+hashOf("photo"))
+		expect(t, hq.lines(), 2, typeOffer, `senderUrl="https://server.test:8443/Marti/`, `sha256="`+hashOf("photo"))
 		expect(t, n.lines(), 0, "confirm photo")
 		hq.send(ackEvent(command, bob, digest("photo"), share{}, ""))
 		hq.stay(moment)
 		expect(t, n.lines(), 1, "confirm photo true")
-
-		list := httptest.NewRecorder()
-		n.server.ServeHTTP(list, httptest.NewRequest("GET", "/Marti/sync/search", nil))
-		expect(t, []string{list.Body.String()}, 0, hashOf("photo"))
 	})
 }
 
 func TestTwoGatewaysForwardEverythingOnce(t *testing.T) {
-	onBothServers(t, func(t *testing.T, first *fakeNode, hq *device) {
+	onEachServer(t, func(t *testing.T, first *fakeNode, hq *device) {
 		second := newNode(t, first.server, "mast")
 		say := func(id string) {
 			hq.send(chatEvent(command, alice, id, "direct "+id, time.Now()))
@@ -270,7 +266,7 @@ func TestTwoGatewaysForwardEverythingOnce(t *testing.T) {
 }
 
 func TestAnIdleGatewayWakesOnlyForItsDeadlines(t *testing.T) {
-	onBothServers(t, func(t *testing.T, n *fakeNode, _ *device) {
+	onEachServer(t, func(t *testing.T, n *fakeNode, _ *device) {
 		wantAtMost := func(perMinute int64) {
 			t.Helper()
 			time.Sleep(time.Minute) // virtual time: the last change settles
@@ -281,7 +277,7 @@ func TestAnIdleGatewayWakesOnlyForItsDeadlines(t *testing.T) {
 			}
 		}
 		wantAtMost(12) // six beacons, and the members' announcements with their echoes
-		n.Disconnected()
+		n.path.Cut()
 		wantAtMost(1)
 	})
 }

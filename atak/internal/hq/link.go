@@ -3,106 +3,97 @@ package hq
 import (
 	"context"
 	"errors"
-	"net"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
-	"outrider/atak/tak"
 )
 
 const (
-	pingInterval = 15 * time.Second
-	silentTime   = 45 * time.Second
-	maxEvent     = 64 << 10
+	// lagTime is how long a connection may get nothing while the gateway's other connections get events.
+	// It exceeds presenceInterval, because only members' announcements may reach the feed's connection.
+	lagTime = presenceInterval + 3*beaconInterval
+	// quietTime is how long an event from the server shows that traffic passes. It exceeds the three
+	// minutes between the positions of an ATAK device that does not move.
+	quietTime = 4 * time.Minute
 )
+
+var errDeaf = errors.New("the server answers on the connection, but has stopped forwarding events to it")
 
 // A link is one member's connection to the server. Each member needs their own, because TAK Server
 // routes to a connection only by the first callsign that it has announced.
 type link struct {
 	party
-	out   chan cot.Event
-	close context.CancelFunc
-	wake  func()       // called for the first two pongs, and at the end
-	pongs atomic.Int64 // the first shows that the server has the member's announcement
-	clock ServerClock
-	ended atomic.Bool
-	ahead func() time.Duration // Host.ClockAhead
-
-	caughtUp bool // the events from before this connection are handled; only the loop uses it
+	*uplink.Conn
+	caughtUp bool // the events from before this connection are handled
 }
 
-func (l *link) serverTime() time.Time { return l.clock.lastPong() }
-
-// send queues an event, and reports whether there was space.
-func (l *link) send(e cot.Event) bool {
-	select {
-	case l.out <- e:
-		return true
-	default:
-		return false
-	}
+// serverTime returns the server's time up to which the link has had its events, or zero if that is unknown.
+func (l *link) serverTime() time.Time {
+	at, _ := l.LastPong()
+	return at
 }
 
-// run announces the member, and exchanges events until the connection fails or ctx ends.
-func (l *link) run(ctx context.Context, c Config, hello cot.Event, hear func(cot.Event)) {
-	defer l.wake()
-	defer l.ended.Store(true)
-	var writer sync.WaitGroup
-	defer writer.Wait()
-	defer l.close()
-	conn, err := c.Dial(ctx)
-	if err != nil {
+// archiveIsComplete reports whether the server has archived all events from before this connection.
+// It writes them with a delay, which has passed at the second pong.
+func (l *link) archiveIsComplete() bool {
+	_, pongs := l.LastPong()
+	return pongs > 1
+}
+
+// connect opens a member's connection.
+func (l *loop) connect(ctx context.Context, m *member) {
+	conn := uplink.New(ctx, uplink.Config{
+		Dial: l.Dial, Hello: l.members.presence(m), ClockAhead: l.host.ClockAhead,
+		Up: func(*uplink.Conn) { l.wake() },
+		// The feed's connection gets the broadcasts too, and counts those that are malformed.
+		Hear: func(e cot.Event, _ int) {
+			if uplink.IsTagged(&e) || stream.IsPosition(&e) {
+				return
+			}
+			select {
+			case l.addressed <- memberEvent{Event: e, to: m}:
+			case <-ctx.Done():
+			}
+		},
+		Drop: func(kind stream.Kind, reason stream.Reason) {
+			if reason == stream.TooLarge {
+				l.Losses.Add(kind, reason, 1)
+			}
+		},
+	})
+	m.link, m.dialed = &link{party: m.party(), Conn: conn}, time.Now()
+	l.workers.Go(func() {
+		_ = conn.Run() // represent reads the error
+		l.wake()
+	})
+}
+
+// closeDeaf ends the connections to which the server has stopped forwarding, so that they are opened again.
+// OpenTAKServer stops when it notices that an earlier connection with the same uid is dead.
+func (l *loop) closeDeaf() {
+	if l.current == nil {
 		return
 	}
-	context.AfterFunc(ctx, func() { conn.Close() })
-	writer.Go(func() {
-		defer l.close()
-		l.write(ctx, conn, hello, c.Tag)
-	})
-	in := stream.Patient(conn, silentTime)
-	defer in.Release()
-	for {
-		m, err := in.Next()
-		if errors.Is(err, tak.ErrSkipped) || len(m.Data) > maxEvent {
-			c.Losses.Add(stream.Other, stream.TooLarge, 1)
-			continue
-		}
-		if err != nil {
-			return
-		}
-		switch e, _, err := stream.Parse(m); {
-		case err != nil, c.IsTagged(&e), stream.IsPosition(&e): // the feed's own connection gets the broadcasts too
-		case e.Type == stream.TypePong:
-			l.clock.Observe(&e)
-			l.pongs.Add(1)
-			if l.pongs.Load() <= 2 {
-				l.wake()
-			}
-		default:
-			hear(e)
+	conns := []*uplink.Conn{l.current}
+	for _, m := range l.members.byUID {
+		if m.online() {
+			conns = append(conns, m.link.Conn)
 		}
 	}
-}
-
-func (l *link) write(ctx context.Context, conn net.Conn, e cot.Event, tag func(cot.Event) cot.Event) {
-	ping := time.NewTimer(0)
-	defer ping.Stop()
-	for conn.SetWriteDeadline(time.Now().Add(silentTime)) == nil {
-		ahead := l.ahead()
-		e = tag(e.Shifted(ahead + l.clock.Lead(time.Now().Add(ahead))))
-		if _, err := conn.Write(tak.AppendDocument(nil, e.XML())); err != nil {
-			return
+	if len(conns) == 1 {
+		return // the server may just have no other client
+	}
+	var newest time.Time
+	for _, c := range conns {
+		if at := c.Forwarded(); at.After(newest) {
+			newest = at
 		}
-		select {
-		case e = <-l.out:
-		case <-ping.C:
-			ping.Reset(pingInterval)
-			e = stream.Now(l.UID+"-ping", stream.TypePing, pingInterval)
-		case <-ctx.Done():
-			return
+	}
+	for _, c := range conns {
+		if since := c.QuietSince(); newest.Sub(since) > lagTime || time.Since(since) > quietTime {
+			c.Close(errDeaf)
 		}
 	}
 }

@@ -3,12 +3,12 @@ package hq
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/object"
 	"outrider/atak/stream"
 )
@@ -36,7 +36,7 @@ type loop struct {
 	workers   *sync.WaitGroup
 	finished  chan func()
 	addressed chan memberEvent
-	current   *connection
+	current   *uplink.Conn // the feed's connection, or nil
 	nextScan  time.Time
 }
 
@@ -65,7 +65,7 @@ func newLoop(c Config, p *ports, host Host) *loop {
 	}
 	l.catchUp = &catchUp{
 		members: l.members, election: l.election, server: files, worker: &worker{group: l.workers, finished: l.finished},
-		losses: c.Losses, isTagged: c.IsTagged, table: table[map[string]time.Time]{store, "hq/covered"},
+		losses: c.Losses, isTagged: uplink.IsTagged, table: table[map[string]time.Time]{store, "hq/covered"},
 	}
 	l.catchUp.covered, _ = l.catchUp.table.get(coveredRecord)
 	return l
@@ -74,15 +74,7 @@ func newLoop(c Config, p *ports, host Host) *loop {
 // toServer queues an event for the feed's connection, and reports whether there was space.
 func (p *ports) toServer(e cot.Event) bool {
 	c := p.connection.Load()
-	if c == nil {
-		return false
-	}
-	select {
-	case c.out <- e:
-		return true
-	default:
-		return false
-	}
+	return c != nil && c.Send(e)
 }
 
 func (l *loop) run(ctx context.Context) {
@@ -148,7 +140,10 @@ func (l *loop) hearBroadcast(ctx context.Context, e *cot.Event) {
 		for _, r := range l.election.hear(e) {
 			l.outbox.confirm(ctx, r)
 		}
-	case l.IsTagged(e):
+	case uplink.IsTagged(e):
+		if m := l.members.byUID[e.UID]; m != nil {
+			m.seen = time.Now()
+		}
 	case IsContact(e):
 		l.contacts.hear(party{e.UID, e.Callsign()})
 	case e.Type == board.Deletion:
@@ -205,6 +200,7 @@ func (l *loop) step(ctx context.Context) {
 	}
 	l.scan(ctx)
 	l.elect(ctx)
+	l.closeDeaf()
 	l.represent(ctx)
 	for _, e := range l.catchUp.step(ctx) {
 		l.hearAddressed(ctx, e)
@@ -265,7 +261,7 @@ func (l *loop) represent(ctx context.Context) {
 		switch {
 		case !l.election.holds(m.subject()):
 			m.disconnect()
-			m.dialed = time.Time{}
+			m.dialed, m.failure = time.Time{}, nil
 			if m.Shared {
 				m.List = "" // another gateway may send a newer one
 			}
@@ -276,59 +272,15 @@ func (l *loop) represent(ctx context.Context) {
 			}
 		case l.election.peerHolds(m.subject()):
 			m.contested = true
-		case m.link.ended.Load() || m.link.party != m.party() || m.contested:
-			m.contested = false
+		case m.link.Err() != nil || m.link.party != m.party() || m.contested:
+			m.contested, m.failure = false, m.link.Err()
 			m.disconnect()
 		case m.online():
+			m.failure = nil
 			l.members.sendContacts(ctx, m, labels, false)
 			if time.Since(m.announced) >= presenceInterval {
 				l.members.send(m, l.members.presence(m))
 			}
 		}
 	}
-}
-
-func (l *loop) connect(ctx context.Context, m *member) {
-	linkCtx, stop := context.WithCancel(ctx)
-	conn := &link{party: m.party(), out: make(chan cot.Event, 2*sendBurst), close: stop, wake: l.wake, ahead: l.host.ClockAhead}
-	m.link, m.dialed = conn, time.Now()
-	hello := l.members.presence(m)
-	l.workers.Go(func() {
-		conn.run(linkCtx, l.Config, hello, func(e cot.Event) {
-			select {
-			case l.addressed <- memberEvent{Event: e, to: m}:
-			case <-ctx.Done():
-			}
-		})
-	})
-}
-
-func (l *loop) publishStatus() {
-	s := Status{Connected: l.current != nil, Members: len(l.members.byUID) + l.members.excess, Contacts: len(l.contacts.byKey), Waiting: len(l.outbox.pending)}
-	refused := 0
-	for _, m := range l.members.byUID {
-		if m.online() {
-			s.Online++
-		} else if m.link == nil && !m.dialed.IsZero() {
-			refused++
-		}
-	}
-	for _, in := range l.inbox.pending {
-		if in.Reached == accepted {
-			s.Waiting++
-		}
-	}
-	switch {
-	case s.Members == 0:
-		s.Fault = "nobody is a contact at the server: an admin allows that with outrider policy set GROUP --tak-gateway USER"
-	case l.members.excess > 0:
-		s.Fault = fmt.Sprintf("policies name this gateway for %d users, but it serves %d; give some groups another gateway", s.Members, maxMembers)
-	case refused > 0:
-		s.Fault = fmt.Sprintf("the connections of %d users have failed; the server must allow several connections with one certificate", refused)
-	case s.Waiting > 0 && (l.outbox.uploads.failing || l.inbox.downloads.failing):
-		s.Fault = "files wait: check that " + l.FilesAddress + " is the server's HTTPS port, and that this node has disk space"
-	case l.catchUp.worker.failing:
-		s.Fault = "messages from an outage may wait in the server's archive: check that " + l.FilesAddress + " is its HTTPS port"
-	}
-	l.status.Store(&s)
 }

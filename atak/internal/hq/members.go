@@ -44,18 +44,18 @@ type member struct {
 
 	link              *link // nil unless this gateway represents the member
 	dialed, announced time.Time
-	contested         bool // another gateway has had a connection too, to which the server may still route
+	seen              time.Time // when the server last passed their announcement to the feed's connection
+	failure           error     // why their last connection has ended, until the next one is alive
+	contested         bool      // another gateway has had a connection too, to which the server may still route
 }
 
 func (m *member) party() party    { return party{m.UID, m.callsign} }
 func (m *member) subject() string { return digest(m.UID) }
-func (m *member) online() bool {
-	return m.link != nil && m.link.pongs.Load() > 0 && !m.link.ended.Load()
-}
+func (m *member) online() bool    { return m.link != nil && m.link.Alive() }
 
 func (m *member) disconnect() {
 	if m.link != nil {
-		m.link.close()
+		m.link.Close(nil)
 		m.link = nil
 	}
 }
@@ -189,7 +189,7 @@ func (ms *members) send(m *member, e cot.Event) bool {
 	}
 	ms.sent = true
 	if m.link != nil {
-		return m.link.send(e)
+		return m.link.Send(e)
 	}
 	return ms.toServer(e)
 }

@@ -251,7 +251,10 @@ func (ob *outbox) upload(ctx context.Context, o *outgoing) {
 			return ctx.Err()
 		}
 		file, err = ob.files.upload(ctx, p, o.Peer)
-		return err
+		if err != nil {
+			return err
+		}
+		return ob.warnIfListed(ctx, o, file)
 	}, func(refusal Refusal) {
 		o.uploaded, o.Failed = &file, string(refusal)
 	})

@@ -2,12 +2,14 @@ package hq
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"mime/multipart"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +22,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 	"outrider/field-tests/takserver"
@@ -35,6 +38,7 @@ var (
 type fakeNode struct {
 	name   string
 	server *takserver.Server
+	path   *takserver.Path
 	*Gateway
 	stop func()
 
@@ -45,6 +49,8 @@ type fakeNode struct {
 	log      []string
 	noFiles  bool
 	wakeUps  atomic.Int64
+
+	oneConnection atomic.Bool // the server accepts only the feed's
 }
 
 func (n *fakeNode) lock() func() {
@@ -172,15 +178,9 @@ func (n *fakeNode) lines() []string {
 }
 
 func newNode(t *testing.T, s *takserver.Server, name string) *fakeNode {
-	n := &fakeNode{name: name, server: s, tables: map[string]map[string]string{}, members: []Member{{alice.UID, alice.Callsign, true}, {bob.UID, bob.Callsign, true}}}
+	n := &fakeNode{name: name, server: s, path: &takserver.Path{Server: s}, tables: map[string]map[string]string{}, members: []Member{{alice.UID, alice.Callsign, true}, {bob.UID, bob.Callsign, true}}}
 	n.start(t)
 	return n
-}
-
-func dial(s *takserver.Server) net.Conn {
-	near, far := net.Pipe()
-	go s.Serve(far)
-	return near
 }
 
 func (n *fakeNode) dialFiles(context.Context) (net.Conn, error) {
@@ -200,46 +200,66 @@ func (n *fakeNode) dialFiles(context.Context) (net.Conn, error) {
 	return near, nil
 }
 
-func isTagged(e *cot.Event) bool { return e.Find("tag") != nil }
+var isTagged = uplink.IsTagged
 
 // start runs a new Gateway on the node's stored state.
 func (n *fakeNode) start(t *testing.T) {
-	tag := func(e cot.Event) cot.Event {
-		e.Detail = append(slices.Clip(e.Detail), cot.E("tag"))
-		return e
-	}
 	g := New(Config{
 		Open: func(context.Context) (Host, error) { return n, nil }, Room: func(context.Context) string { return "room" },
-		Dial: func(context.Context) (net.Conn, error) { return dial(n.server), nil }, DialFiles: n.dialFiles, FilesAddress: "server.test:8443",
-		Tag: tag, IsTagged: isTagged, Losses: new(stream.Losses),
+		Dial: n.dialMember, DialFiles: n.dialFiles, FilesAddress: "server.test:8443", Losses: new(stream.Losses),
 	})
 	n.Gateway = g
 	ctx, cancel := context.WithCancel(t.Context())
-	out := g.Connected()
-	feed := newDevice(t, n.server, func(e cot.Event) {
-		g.Hear(ctx, e)
-		if e.Type == typeChat {
-			g.Relay(Broadcast{Key: e.UID, Forward: func() { _ = n.note("room", e.Find("remarks").Text) }})
-		}
-	})
 	var all sync.WaitGroup
 	all.Go(func() { g.Run(ctx) })
-	all.Go(func() {
-		for {
-			select {
-			case e := <-out:
-				feed.send(tag(e))
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
+	all.Go(func() { n.runFeed(ctx, g) })
 	n.stop = func() {
 		cancel()
-		feed.Close()
 		all.Wait()
+		synctest.Wait() // the server notices it
 	}
 	t.Cleanup(n.stop)
+}
+
+// runFeed keeps the feed's connection, as package feed does.
+func (n *fakeNode) runFeed(ctx context.Context, g *Gateway) {
+	hear := func(e cot.Event, _ int) {
+		g.Hear(ctx, e)
+		if e.Type == typeChat && !isTagged(&e) {
+			g.Relay(Broadcast{Key: e.UID, Forward: func() { _ = n.note("room", e.Find("remarks").Text) }})
+		}
+	}
+	for ctx.Err() == nil {
+		_ = uplink.New(ctx, uplink.Config{
+			Dial: n.path.Dial, Hello: uplink.Hello("OUTRIDER.feed."+n.name, n.name), ClockAhead: n.ClockAhead,
+			Up: g.Connected, Hear: hear, Drop: func(stream.Kind, stream.Reason) {},
+		}).Run()
+		g.Disconnected()
+		n.path.WaitRestored(ctx)
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (n *fakeNode) dialMember(ctx context.Context) (net.Conn, error) {
+	if n.oneConnection.Load() {
+		return nil, errors.New("too many connections")
+	}
+	return n.path.Dial(ctx)
+}
+
+// upload stores a file at the server, as a client does before it offers the file.
+func upload(s *takserver.Server, name, hash, content string) {
+	var body bytes.Buffer // writing to it cannot fail
+	form := multipart.NewWriter(&body)
+	part, _ := form.CreateFormFile("assetfile", name)
+	_, _ = io.WriteString(part, content)
+	_ = form.Close()
+	req := httptest.NewRequest("POST", "/Marti/sync/missionupload?creatorUid="+command.UID+"&hash="+hash, &body)
+	req.Header.Set("Content-Type", form.FormDataContentType())
+	s.ServeHTTP(httptest.NewRecorder(), req)
 }
 
 // A device is a client of the server.
@@ -250,7 +270,7 @@ type device struct {
 }
 
 func newDevice(t *testing.T, s *takserver.Server, hear func(cot.Event)) *device {
-	d := &device{Conn: dial(s)}
+	d := &device{Conn: s.Dial()}
 	t.Cleanup(func() { d.Close() })
 	go func() {
 		for in := tak.NewReader(d); ; {
@@ -304,16 +324,18 @@ func expect(t *testing.T, lines []string, want int, parts ...string) {
 	}
 }
 
-// onBothServers runs a test in virtual time, with one gateway and COMMAND connected.
-func onBothServers(t *testing.T, test func(*testing.T, *fakeNode, *device)) {
-	for name, goatak := range map[string]bool{"TAK Server": false, "goatak": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := &takserver.Server{Goatak: goatak}
-				test(t, newNode(t, s, "tower"), newCommand(t, s))
-			})
-		})
+// onEachServer runs a test in virtual time for each program, with one gateway and COMMAND connected.
+func onEachServer(t *testing.T, test func(*testing.T, *fakeNode, *device)) {
+	for _, program := range takserver.Programs {
+		t.Run(program.String(), func(t *testing.T) { onServer(t, program, test) })
 	}
+}
+
+func onServer(t *testing.T, program takserver.Program, test func(*testing.T, *fakeNode, *device)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &takserver.Server{Program: program}
+		test(t, newNode(t, s, "tower"), newCommand(t, s))
+	})
 }
 
 func (n *fakeNode) ClockAhead() time.Duration { return 0 }

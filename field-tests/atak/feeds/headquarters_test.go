@@ -16,6 +16,7 @@ import (
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/takclient"
+	"outrider/field-tests/takserver"
 	"outrider/field-tests/takserver/site"
 )
 
@@ -47,13 +48,13 @@ type unit struct {
 	steps            float64 // how often hq has moved
 }
 
-func newUnit(t *testing.T) *unit {
+func newUnit(t *testing.T, program takserver.Program) *unit {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	t.Cleanup(cancel)
 	u := &unit{camp: &camp{T: t, ctx: ctx, wire: netns.NewWire(t, 3)}}
 	r, bin := scenario.NewRig(t), scenario.Binary(t)
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
-	pkg, options := site.Start(t, u.wire.Node(2), u.wire.Addr(2).String())
+	pkg, options := site.Start(t, u.wire.Node(2), u.wire.Addr(2).String(), program)
 	u.pkg = pkg
 	u.alpha = r.Alone("alpha", bin, u.wire.Addr(0).String(), u.wire.Node(0).Do)
 	u.bravo = r.Alone("bravo", bin, u.wire.Addr(1).String(), u.wire.Node(1).Do)
@@ -75,6 +76,14 @@ func newUnit(t *testing.T) *unit {
 	return u
 }
 
+// commandAt returns the position of headquarters' client, with all that a server may need to identify it.
+func commandAt(lon float64) cot.Event {
+	e := takclient.Event("ANDROID-hq", "a-f-G-U-C", "m-g", 75*time.Second, cot.E("contact", "callsign", "COMMAND", "endpoint", "*:-1:stcp"),
+		cot.E("takv", "platform", "takclient"), cot.E("__group", "name", "Cyan", "role", "HQ"))
+	e.Point = cot.Point{Lat: 50, Lon: lon, CE: 5, LE: cot.Unknown}
+	return e
+}
+
 // gets waits for an event, while all devices report their positions.
 func (u *unit) gets(c *takclient.Client, parts ...string) takclient.Received {
 	u.Helper()
@@ -88,7 +97,7 @@ func (u *unit) gets(c *takclient.Client, parts ...string) takclient.Received {
 		if time.Now().After(next) {
 			next = time.Now().Add(2 * time.Second)
 			u.steps++
-			u.must(u.hq.Position(50, 8+u.steps/1000)) // an unchanged track enters the mesh only every 40 seconds
+			u.must(u.hq.Send(commandAt(8 + u.steps/1000))) // an unchanged track enters the mesh only every 40 seconds
 			u.must(u.alice.Position(48, 11))
 			u.must(u.carol.Position(33, 11))
 		}
@@ -110,8 +119,10 @@ func (u *unit) toAlice(uid, kind string, detail ...cot.Element) {
 }
 
 func (u *unit) tellAlice(uid, id, text string) {
-	u.toAlice("GeoChat."+id, "b-t-f", cot.E("__chat", "id", uid, "chatroom", "alice", "messageId", id, "senderCallsign", "COMMAND"),
-		cot.E("link", "uid", "ANDROID-hq", "relation", "p-p"), cot.Element{Name: "remarks", Text: text})
+	remarks := cot.E("remarks", "time", time.Now().UTC().Format(time.RFC3339))
+	remarks.Text = text
+	chat := cot.E("__chat", "id", uid, "chatroom", "alice", "messageId", id, "senderCallsign", "COMMAND").With(cot.E("chatgrp", "uid0", "ANDROID-hq", "uid1", uid))
+	u.toAlice("GeoChat."+id, "b-t-f", chat, cot.E("link", "uid", "ANDROID-hq", "relation", "p-p"), remarks)
 }
 
 func (u *unit) fetches(c *takclient.Client, name string, want []byte) {
@@ -123,8 +134,14 @@ func (u *unit) fetches(c *takclient.Client, name string, want []byte) {
 }
 
 func TestHeadquarters(t *testing.T) {
+	for _, program := range []takserver.Program{takserver.TAKServer, takserver.OpenTAKServer, takserver.Taky} {
+		t.Run(program.String(), func(t *testing.T) { testHeadquarters(t, program) })
+	}
+}
+
+func testHeadquarters(t *testing.T, program takserver.Program) {
 	const contact = "COMMAND (not end-to-end)"
-	u := newUnit(t)
+	u := newUnit(t, program)
 	policy := func(args ...string) string {
 		return u.until(u.alpha, scenario.AdminPassword, "", append([]string{"policy", "set", "scouts", "--admin-password-file", "-"}, args...)...)
 	}
@@ -156,7 +173,9 @@ func TestHeadquarters(t *testing.T) {
 
 	t.Log("to headquarters, across a broken link and a power cut")
 	u.until(u.bravo, "", "no TAK server", "atak", "disconnect")
-	u.gets(u.hq, "t-x-d-d", alice)
+	if program == takserver.TAKServer { // the others report no disconnection
+		u.gets(u.hq, "t-x-d-d", alice)
+	}
 	u.must(u.alice.Chat(command, "report-1", "bridge is open"))
 	must(u.alice.Share(u.ctx, "overlay.zip", overlay, contact))
 	u.gets(u.alice, "waits for a link")
@@ -176,6 +195,9 @@ func TestHeadquarters(t *testing.T) {
 		u.gets(u.alice, receipt, "report-1")
 	}
 	u.fetches(u.hq, "overlay.zip", overlay)
+	if program == takserver.OpenTAKServer {
+		u.gets(u.alice, "overlay.zip", "public list")
+	}
 	u.gets(u.alice, "b-f-t-a", `success="true"`)
 
 	t.Log("a second gateway")
@@ -217,7 +239,7 @@ func (u *unit) blobBytes(b *scenario.Box) (total int) {
 }
 
 func TestHeadquartersPackageHasOneBodyAndAnOutageLosesNoText(t *testing.T) {
-	u := newUnit(t)
+	u := newUnit(t, takserver.TAKServer) // the others have no archive
 	u.until(u.alpha, scenario.AdminPassword, "", "policy", "set", "scouts", "--admin-password-file", "-", "--new", "--member", "alice", "--member", "carol", "--tak-gateway", "mast")
 	u.asUser(u.bravo, "atak", "connect", "mast", u.pkg)
 	for _, name := range []string{"alice", "carol"} {

@@ -61,9 +61,9 @@ func Zip(files map[string]string) []byte {
 	return b.Bytes()
 }
 
-// Start runs a TAK server at a node's address: the mock, or the build of goatak's
+// Start runs a TAK server at a node's address: the mock of a program, or the build of goatak's
 // server that GOATAK names. It returns a connection package's path, and a client's options.
-func Start(t *testing.T, node *netns.Node, ip string) (string, takclient.Options) {
+func Start(t *testing.T, node *netns.Node, ip string, mode takserver.Program) (string, takclient.Options) {
 	dir, pool := t.TempDir(), x509.NewCertPool()
 	ca, _ := issue("ca", ip, nil)
 	server, serverPEM := issue("server", ip, &ca)
@@ -93,7 +93,7 @@ func Start(t *testing.T, node *netns.Node, ip string) (string, takclient.Options
 			t.Cleanup(func() { l.Close() })
 			return l
 		}
-		mock := new(takserver.Server)
+		mock := &takserver.Server{Program: mode}
 		go http.Serve(listen(8443), mock)
 		go stream.Serve(t.Context(), listen(8089), func(_ context.Context, conn net.Conn) { mock.Serve(conn) })
 	}

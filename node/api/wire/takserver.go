@@ -24,7 +24,8 @@ type TAKServer struct {
 	Pin     string `json:"pin,omitempty"`
 	Room    string `json:"room,omitempty"`
 
-	Connected bool   `json:"connected"`
+	Answers   bool   `json:"answers"`   // the server has accepted the connection
+	Connected bool   `json:"connected"` // it has also forwarded an event in the last four minutes
 	Fault     string `json:"fault,omitempty"`
 	Members   int    `json:"members"`  // users whose policy names this gateway
 	Online    int    `json:"online"`   // those of them whom this gateway has connected to the server

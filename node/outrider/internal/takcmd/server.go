@@ -108,6 +108,8 @@ func printServer(a *cli.App, s wire.TAKServer) {
 	state := "not connected"
 	if s.Connected {
 		state = "connected"
+	} else if s.Answers {
+		state = "answers, but forwards nothing"
 	}
 	a.Printf("server    %s, %s\nkey       %s\nroom      %s\n", cli.Clean(s.Address), state, cmp.Or(cli.Clean(s.Pin), "unknown"), cmp.Or(cli.Clean(s.Room), "everybody"))
 	a.Printf("users     %d of %d connected by this node\ncontacts  %d\nwaiting   %d\n", s.Online, s.Members, s.Contacts, s.Waiting)
