@@ -50,22 +50,28 @@ func (f *Feed) upstream(ctx context.Context) {
 		})
 	})
 	name := f.serverName()
-	f.persist(ctx, func(ctx context.Context) error { return o.connect(ctx, name) })
+	var conn *uplink.Conn
+	f.persist(ctx, func(ctx context.Context) error {
+		conn = o.newConn(ctx, name, conn)
+		if g := o.people.Load(); g != nil {
+			defer g.Disconnected()
+		}
+		return conn.Run()
+	})
 }
 
-// connect exchanges events with the server over one connection, until that fails or ctx ends.
-func (o *outlet) connect(ctx context.Context, name string) error {
+// newConn prepares the feed's next connection to the server.
+func (o *outlet) newConn(ctx context.Context, name string, previous *uplink.Conn) *uplink.Conn {
 	up := func(*uplink.Conn) {}
 	if g := o.people.Load(); g != nil {
 		up = g.Connected
-		defer g.Disconnected()
 	}
 	return uplink.New(ctx, uplink.Config{
-		Dial: o.dial, Hello: uplink.Hello(ourUID+".feed."+name, "Outrider-"+name), Up: up, Serve: o.serve,
+		Dial: o.dial, Hello: uplink.Hello(ourUID+".feed."+name, "Outrider-"+name), Previous: previous, Up: up, Serve: o.serve,
 		ClockAhead: func() time.Duration { return time.Until(o.now()).Round(time.Second) },
 		Hear:       func(e cot.Event, size int) { o.fromServer(ctx, job{Event: e, size: size}) },
 		Drop:       func(kind stream.Kind, reason stream.Reason) { o.Losses.Add(kind, reason, 1) },
-	}).Run()
+	})
 }
 
 // serverName returns the pseudonym under which the feed announces itself. It differs between nodes.

@@ -10,6 +10,9 @@ import (
 // A Path is the network between one node and a Server. It is safe for concurrent use.
 type Path struct {
 	Server *Server
+	// OneWay gives the path a certificate that writes to a group which it cannot read, so that its
+	// connections do not hear each other. Set it while the path has no connection.
+	OneWay bool
 
 	mu       sync.Mutex
 	conns    []net.Conn
@@ -23,7 +26,7 @@ func (p *Path) Dial(context.Context) (net.Conn, error) {
 	if p.restored != nil {
 		return nil, errors.New("the network is unreachable")
 	}
-	conn := p.Server.Dial()
+	conn := p.Server.dial(p.OneWay)
 	p.conns = append(p.conns, conn)
 	return conn, nil
 }

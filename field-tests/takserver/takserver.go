@@ -51,6 +51,7 @@ type Server struct {
 	mu      sync.Mutex
 	router  router // nil until the first connection after a start
 	clients []*client
+	sender  *client // of the event that is being handled
 	stalled bool
 	log     []record
 	files   []*file
@@ -58,10 +59,11 @@ type Server struct {
 
 // A client is one connection.
 type client struct {
-	conn net.Conn
-	out  chan cot.Event
-	self cot.Event // the event by which the server has identified it
-	deaf bool      // it gets only the answers to its pings
+	conn   net.Conn
+	out    chan cot.Event
+	self   cot.Event // the event by which the server has identified it
+	oneWay bool      // see Path.OneWay
+	deaf   bool      // it gets only the answers to its pings
 }
 
 func (c *client) named() bool { return c.self.UID != "" }
@@ -82,16 +84,20 @@ func (c *client) put(e cot.Event) {
 }
 
 // Dial returns a connection in memory.
-func (s *Server) Dial() net.Conn {
+func (s *Server) Dial() net.Conn { return s.dial(false) }
+
+func (s *Server) dial(oneWay bool) net.Conn {
 	near, far := net.Pipe()
-	go s.Serve(far)
+	go s.serve(far, oneWay)
 	return near
 }
 
 // Serve serves one connection until it ends.
-func (s *Server) Serve(conn net.Conn) {
+func (s *Server) Serve(conn net.Conn) { s.serve(conn, false) }
+
+func (s *Server) serve(conn net.Conn, oneWay bool) {
 	defer conn.Close()
-	c := &client{conn: conn, out: make(chan cot.Event, 256)}
+	c := &client{conn: conn, oneWay: oneWay, out: make(chan cot.Event, 256)}
 	go func() {
 		for e := range c.out {
 			_, _ = conn.Write(tak.AppendDocument(nil, e.XML())) // the reader notices a failure
@@ -126,6 +132,15 @@ func (s *Server) Stall(stalled bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stalled = stalled
+}
+
+// Deafen makes the present connections get nothing but the answers to their pings.
+func (s *Server) Deafen() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.clients {
+		c.deaf = true
+	}
 }
 
 // Callsigns returns the callsigns by which the server knows its connections.
@@ -186,14 +201,17 @@ func (s *Server) handle(from *client, e cot.Event) {
 	case e.Type == stream.TypePing:
 		from.answer(stream.Answer(&e).Event)
 	case !s.stalled:
+		s.sender = from
 		s.router.handle(from, e)
+		s.sender = nil
 	}
 }
 
 // send gives an event to the clients that a function chooses.
 func (s *Server) send(e cot.Event, to func(*client) bool) {
 	for _, c := range s.clients {
-		if to(c) {
+		unreadable := c.oneWay && s.sender != nil && s.sender.oneWay
+		if !unreadable && to(c) {
 			c.put(e)
 		}
 	}

@@ -96,7 +96,7 @@ func (cu *catchUp) advance() {
 		until := cu.covered[uid]
 		if m.online() && (m.link.caughtUp || until.IsZero()) { // nobody could write to a member before their first connection
 			m.link.caughtUp = true
-			until = m.link.serverTime()
+			until = m.link.Covered()
 		} else if other := cu.election.peerCovered(m.subject()); other.After(until) {
 			until = other
 		}

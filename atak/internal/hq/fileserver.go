@@ -128,20 +128,21 @@ func (fs *fileServer) call(ctx context.Context, method, path string, body payloa
 	return strings.TrimSpace(string(line)), err
 }
 
-// upload stores a package as ATAK does before it sends an offer. Servers list a new upload for all
-// their clients, so it is then marked as private. A file that the server already had is not.
+// locate returns the server's URL for a file, or errNoFile.
+func (fs *fileServer) locate(ctx context.Context, hash string) (string, error) {
+	return fs.call(ctx, http.MethodGet, "sync/missionquery?hash="+url.QueryEscape(hash), payload{})
+}
+
+// upload stores a package as ATAK does before it sends an offer, and tries to hide it.
 func (fs *fileServer) upload(ctx context.Context, p Package, creator string) (share, error) {
-	where, err := fs.call(ctx, http.MethodGet, "sync/missionquery?hash="+p.Hash, payload{})
+	where, err := fs.locate(ctx, p.Hash)
 	if errors.Is(err, errNoFile) {
 		fs.uploading.set(p.Hash, true)
 		query := url.Values{"hash": {p.Hash}, "filename": {storedName(p.Hash)}, "creatorUid": {creator}}
 		where, err = fs.call(ctx, http.MethodPost, "sync/missionupload?"+query.Encode(), formOf(p))
 	}
-	if _, ours := fs.uploading.get(p.Hash); ours && err == nil {
-		err = fs.hide(ctx, p.Hash)
-	}
-	if _, refused := errors.AsType[Refusal](err); err == nil || refused {
-		fs.uploading.delete(p.Hash)
+	if err == nil {
+		_ = fs.hide(ctx, p.Hash) // listings repeats it, and reports the result
 	}
 	if !strings.HasPrefix(where, "http") {
 		where = "https://" + fs.address + "/Marti/sync/content?hash=" + p.Hash
@@ -149,13 +150,16 @@ func (fs *fileServer) upload(ctx context.Context, p Package, creator string) (sh
 	return share{p.Name, p.Hash, p.Size, where}, err
 }
 
-// hide asks the server to take a file off its public list. A refusal is no error, because the server
-// has the file by then, and exposure tells the result.
+// hide marks this gateway's upload as private, because servers list a new one for all their clients.
+// It leaves a file alone that the server had already.
 func (fs *fileServer) hide(ctx context.Context, hash string) error {
+	if _, ours := fs.uploading.get(hash); !ours {
+		return nil
+	}
 	const private = "private"
 	_, err := fs.call(ctx, http.MethodPut, "api/sync/metadata/"+hash+"/tool", payload{strings.NewReader(private), int64(len(private)), "text/plain"})
-	if _, refused := errors.AsType[Refusal](err); refused && !errors.Is(err, errNoFile) {
-		return nil
+	if err == nil {
+		fs.uploading.delete(hash)
 	}
 	return err
 }
@@ -172,10 +176,9 @@ func formOf(p Package) payload {
 
 // download opens a file. Its reader ends with an error unless the content has the hash.
 func (fs *fileServer) download(ctx context.Context, sha string) (io.ReadCloser, error) {
-	limited := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: limitServer})
-	body, err := fs.open(limited, http.MethodGet, "sync/content?hash="+url.QueryEscape(sha), payload{})
+	body, err := fs.open(limited(ctx), http.MethodGet, "sync/content?hash="+url.QueryEscape(sha), payload{})
 	if errors.Is(err, errServerFault) { // taky answers like this for a file that it lacks
-		_, missing := fs.call(ctx, http.MethodGet, "sync/missionquery?hash="+url.QueryEscape(sha), payload{})
+		_, missing := fs.locate(ctx, sha)
 		if errors.Is(missing, errNoFile) {
 			return nil, errNoFile
 		}
@@ -186,7 +189,12 @@ func (fs *fileServer) download(ctx context.Context, sha string) (io.ReadCloser, 
 	return &verifier{ReadCloser: body, want: sha, sum: sha256.New()}, nil
 }
 
-// limitServer keeps a download from filling the path's queue. The connection ends with the download.
+// limited returns the context for a request whose answer must not fill the path's queue.
+func limited(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: limitServer})
+}
+
+// limitServer limits what the server sends, until the connection ends with its request.
 func limitServer(got httptrace.GotConnInfo) {
 	if conn, ok := got.Conn.(fileConn); ok {
 		go conn.socket.LimitPeer()

@@ -69,7 +69,7 @@ func (g *Gateway) Run(ctx context.Context) {
 }
 
 // Connected says that the server has accepted the feed's connection. The gateway sends on it until
-// Disconnected is called, and may close it.
+// Disconnected is called.
 func (g *Gateway) Connected(c *uplink.Conn) {
 	g.ports.connection.Store(c)
 	g.ports.wake()

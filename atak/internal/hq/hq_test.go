@@ -167,7 +167,7 @@ func TestEachEndOfAMessageSaysWhetherItHasLeft(t *testing.T) {
 		"a file that is withheld":   {file: true, change: func(m *Message) { m.Failed = "files are off" }, want: "may have reached the server"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onBothServers(t, func(t *testing.T, n *fakeNode, hq *device) {
+			onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 				unlock := n.lock()
 				n.noFiles = c.file // the upload begins, and fails
 				unlock()

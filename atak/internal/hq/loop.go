@@ -59,6 +59,7 @@ func newLoop(c Config, p *ports, host Host) *loop {
 		host: host, members: l.members, contacts: l.contacts, files: files, uploads: &worker{group: l.workers, finished: l.finished}, losses: c.Losses,
 		settled: table[string]{store, "hq/settled"}, pending: map[string]*outgoing{},
 	}
+	l.outbox.listings = &listings{host: host, files: files, worker: l.outbox.uploads, unchecked: table[uncheckedFile]{store, "hq/unchecked"}, transfers: map[string]*transfer{}}
 	l.inbox = &inbox{
 		host: host, members: l.members, contacts: l.contacts, election: l.election, files: files, downloads: &worker{group: l.workers, finished: l.finished},
 		losses: c.Losses, table: received, pending: received.all(),
@@ -200,12 +201,12 @@ func (l *loop) step(ctx context.Context) {
 	}
 	l.scan(ctx)
 	l.elect(ctx)
-	l.closeDeaf()
 	l.represent(ctx)
 	for _, e := range l.catchUp.step(ctx) {
 		l.hearAddressed(ctx, e)
 	}
 	l.room.flush(l.election)
+	l.outbox.listings.step(ctx) // first, or a row of uploads would keep it waiting
 	l.outbox.step(ctx)
 	l.inbox.step(ctx)
 	l.objects.step(ctx)
@@ -214,7 +215,7 @@ func (l *loop) step(ctx context.Context) {
 }
 
 func (l *loop) sendBeacon() {
-	if l.current == nil {
+	if l.current == nil || !l.current.Alive() {
 		return // its news wait for the next connection
 	}
 	e, due := l.election.beacon()
@@ -261,7 +262,8 @@ func (l *loop) represent(ctx context.Context) {
 		switch {
 		case !l.election.holds(m.subject()):
 			m.disconnect()
-			m.dialed, m.failure = time.Time{}, nil
+			m.dialed, m.seen = time.Time{}, time.Time{}
+			m.lost = nil
 			if m.Shared {
 				m.List = "" // another gateway may send a newer one
 			}
@@ -272,11 +274,14 @@ func (l *loop) represent(ctx context.Context) {
 			}
 		case l.election.peerHolds(m.subject()):
 			m.contested = true
-		case m.link.Err() != nil || m.link.party != m.party() || m.contested:
-			m.contested, m.failure = false, m.link.Err()
+		case m.link.Err() != nil:
+			m.contested, m.lost = false, m.link.Conn
+			m.disconnect()
+		case m.link.party != m.party() || m.contested:
+			m.contested = false
 			m.disconnect()
 		case m.online():
-			m.failure = nil
+			m.lost = nil
 			l.members.sendContacts(ctx, m, labels, false)
 			if time.Since(m.announced) >= presenceInterval {
 				l.members.send(m, l.members.presence(m))

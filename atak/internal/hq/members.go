@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 )
 
 const (
@@ -44,9 +45,9 @@ type member struct {
 
 	link              *link // nil unless this gateway represents the member
 	dialed, announced time.Time
-	seen              time.Time // when the server last passed their announcement to the feed's connection
-	failure           error     // why their last connection has ended, until the next one is alive
-	contested         bool      // another gateway has had a connection too, to which the server may still route
+	seen              time.Time    // when the server last passed their announcement to the feed's connection; at first, when they were dialed
+	lost              *uplink.Conn // their last connection if it has failed, until the next one is alive
+	contested         bool         // another gateway has had a connection too, to which the server may still route
 }
 
 func (m *member) party() party    { return party{m.UID, m.callsign} }
@@ -55,7 +56,7 @@ func (m *member) online() bool    { return m.link != nil && m.link.Alive() }
 
 func (m *member) disconnect() {
 	if m.link != nil {
-		m.link.Close(nil)
+		m.link.Close()
 		m.link = nil
 	}
 }

@@ -71,6 +71,7 @@ type outbox struct {
 	contacts *contacts
 	files    *fileServer
 	uploads  *worker
+	listings *listings
 	losses   *stream.Losses
 	settled  table[string] // message ids, by key
 
@@ -250,11 +251,9 @@ func (ob *outbox) upload(ctx context.Context, o *outgoing) {
 		if ctx.Err() != nil { // the loop has given up, and may have reported the file as unsent
 			return ctx.Err()
 		}
+		ob.listings.expect(o, p)
 		file, err = ob.files.upload(ctx, p, o.Peer)
-		if err != nil {
-			return err
-		}
-		return ob.warnIfListed(ctx, o, file)
+		return err
 	}, func(refusal Refusal) {
 		o.uploaded, o.Failed = &file, string(refusal)
 	})

@@ -3,10 +3,19 @@ package hq
 import (
 	"fmt"
 	"time"
+
+	"outrider/atak/internal/uplink"
 )
 
-// unseenTime is how long the server may pass on none of a member's announcements. Two are due in that time.
-const unseenTime = 2*presenceInterval + 3*beaconInterval
+const (
+	// quietTime is how long an event from the server shows that traffic passes. It exceeds the three
+	// minutes between the positions of an ATAK device that does not move.
+	quietTime = 4 * time.Minute
+	// startTime is how long a new connection may take to get an event: the election, and a member's announcement.
+	startTime = settleTime + beaconInterval
+	// unseenTime is how long the server may pass on none of a member's announcements. Two are due in that time.
+	unseenTime = 2*presenceInterval + 3*beaconInterval
+)
 
 // Status is a snapshot of a gateway.
 type Status struct {
@@ -20,8 +29,8 @@ type Status struct {
 // A memberFaults counts the members whom this gateway should represent, but who may be absent at the server.
 type memberFaults struct {
 	offline int
-	reason  error // of one of the offline members
-	unseen  int   // online, but their announcements do not come back on the feed's connection
+	lost    *uplink.Conn // of one of the offline members
+	unseen  int          // online, but their announcements do not come back on the feed's connection
 }
 
 func (l *loop) publishStatus() {
@@ -32,12 +41,12 @@ func (l *loop) publishStatus() {
 		switch {
 		case m.online():
 			s.Online++
-			if time.Since(m.dialed) > unseenTime && time.Since(m.seen) > unseenTime {
+			if time.Since(m.seen) > unseenTime {
 				faults.unseen++
 			}
-		case m.failure != nil:
+		case m.lost != nil:
 			faults.offline++
-			faults.reason = m.failure
+			faults.lost = m.lost
 		}
 	}
 	for _, in := range l.inbox.pending {
@@ -54,9 +63,11 @@ func (l *loop) fault(s Status, members memberFaults) string {
 	switch {
 	case s.Members == 0:
 		return "nobody is a contact at the server: an admin allows that with outrider policy set GROUP --tak-gateway USER"
+	case members.offline > 0 && !members.lost.Answered():
+		return fmt.Sprintf("%d of the users are offline at the server, which must allow several connections with one certificate (%v)", members.offline, members.lost.Err())
 	case members.offline > 0:
-		return fmt.Sprintf("%d of the users are offline at the server, which must allow several connections with one certificate (%v)", members.offline, members.reason)
-	case s.Answers && !s.Connected:
+		return fmt.Sprintf("%d of the users are offline at the server, and are being connected again (%v)", members.offline, members.lost.Err())
+	case s.Answers && !s.Connected && time.Since(l.current.QuietSince()) > startTime:
 		return "the server answers, but forwards nothing; if that lasts, ask its admin whether all its services run, and whether the certificate may read and write in a group"
 	case members.unseen > 0:
 		return fmt.Sprintf("the server does not pass on the announcements of %d of the users, so its people may not see them; "+

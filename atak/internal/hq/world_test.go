@@ -49,6 +49,9 @@ type fakeNode struct {
 	log      []string
 	noFiles  bool
 	wakeUps  atomic.Int64
+	feedEnds atomic.Int64
+	// intercept, if set, gets each HTTPS request. It returns a status, or 0 to let the server answer.
+	intercept atomic.Pointer[func(*http.Request) int]
 
 	oneConnection atomic.Bool // the server accepts only the feed's
 }
@@ -193,11 +196,22 @@ func (n *fakeNode) dialFiles(context.Context) (net.Conn, error) {
 		defer far.Close()
 		if req, err := http.ReadRequest(bufio.NewReader(far)); err == nil {
 			w := httptest.NewRecorder()
-			n.server.ServeHTTP(w, req)
+			n.serveHTTP(w, req)
 			_ = w.Result().Write(far)
 		}
 	}()
 	return near, nil
+}
+
+func (n *fakeNode) serveHTTP(w http.ResponseWriter, req *http.Request) {
+	if intercept := n.intercept.Load(); intercept != nil {
+		if status := (*intercept)(req); status != 0 {
+			_, _ = io.Copy(io.Discard, req.Body) // or the client's write would block
+			w.WriteHeader(status)
+			return
+		}
+	}
+	n.server.ServeHTTP(w, req)
 }
 
 var isTagged = uplink.IsTagged
@@ -229,11 +243,14 @@ func (n *fakeNode) runFeed(ctx context.Context, g *Gateway) {
 			g.Relay(Broadcast{Key: e.UID, Forward: func() { _ = n.note("room", e.Find("remarks").Text) }})
 		}
 	}
+	var conn *uplink.Conn
 	for ctx.Err() == nil {
-		_ = uplink.New(ctx, uplink.Config{
+		conn = uplink.New(ctx, uplink.Config{
 			Dial: n.path.Dial, Hello: uplink.Hello("OUTRIDER.feed."+n.name, n.name), ClockAhead: n.ClockAhead,
-			Up: g.Connected, Hear: hear, Drop: func(stream.Kind, stream.Reason) {},
-		}).Run()
+			Previous: conn, Up: g.Connected, Hear: hear, Drop: func(stream.Kind, stream.Reason) {},
+		})
+		_ = conn.Run()
+		n.feedEnds.Add(1)
 		g.Disconnected()
 		n.path.WaitRestored(ctx)
 		select {

@@ -13,7 +13,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -51,6 +50,8 @@ type Config struct {
 	Hello cot.Event
 	// ClockAhead returns how far the node's clock is ahead of the system's.
 	ClockAhead func() time.Duration
+	// Previous is the connection that this one replaces, or nil.
+	Previous *Conn
 
 	// Up is called at the server's first event, which shows that it has accepted the certificate, and
 	// before Hear gets that event. It must not block.
@@ -69,8 +70,7 @@ type Config struct {
 type Conn struct {
 	config Config
 	queue  chan cot.Event
-	clock  serverClock
-	opened time.Time
+	signs
 
 	life context.Context // its cause says why the connection has ended
 	end  context.CancelCauseFunc
@@ -78,15 +78,13 @@ type Conn struct {
 	writing sync.Mutex
 	conn    net.Conn // set before the first write
 	socket  *inflight.Socket
-
-	mu        sync.Mutex
-	answered  bool
-	forwarded time.Time
 }
 
 // New returns a connection that lasts at most as long as ctx. Call Run once.
 func New(ctx context.Context, config Config) *Conn {
-	c := &Conn{config: config, queue: make(chan cot.Event, queueLength), opened: time.Now()}
+	c := &Conn{config: config, queue: make(chan cot.Event, queueLength)}
+	c.opened, c.patience = time.Now(), patienceAfter(config.Previous)
+	c.config.Previous = nil // or all earlier connections would stay in memory
 	c.life, c.end = context.WithCancelCause(ctx)
 	return c
 }
@@ -118,8 +116,8 @@ func (c *Conn) Run() error {
 	return c.Err()
 }
 
-// Close ends the connection. Unless it has ended already, Err returns the reason.
-func (c *Conn) Close(reason error) { c.end(reason) }
+// Close ends the connection.
+func (c *Conn) Close() { c.end(nil) }
 
 // Err returns why the connection has ended, or nil.
 func (c *Conn) Err() error { return context.Cause(c.life) }
@@ -129,37 +127,16 @@ func (c *Conn) fail(err error) {
 }
 
 // Alive reports whether the server has answered, and the connection has not ended.
-func (c *Conn) Alive() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.answered && c.Err() == nil
-}
-
-// Forwarded returns when an event of another connection last arrived, or zero. Only such an event
-// shows that the server routes traffic: OpenTAKServer answers pings while its router is down.
-func (c *Conn) Forwarded() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.forwarded
-}
-
-// QuietSince is like Forwarded, but returns the start of a connection that has got no such event.
-func (c *Conn) QuietSince() time.Time {
-	if last := c.Forwarded(); !last.IsZero() {
-		return last
-	}
-	return c.opened
-}
-
-// LastPong returns the server's time in its last pong, and the number of pongs. Both stay zero at
-// a server that sends none.
-func (c *Conn) LastPong() (serverTime time.Time, pongs int) { return c.clock.last() }
+func (c *Conn) Alive() bool { return c.Answered() && c.Err() == nil }
 
 // Backlog returns how long to wait until the path has room for another event. Call it only in Serve.
 func (c *Conn) Backlog() time.Duration { return c.socket.Pause(0) }
 
-// Send queues an event that is dated by the system's clock, and reports whether there was space.
+// Send queues an event that is dated by the system's clock, and reports whether the connection is open and has space.
 func (c *Conn) Send(e cot.Event) bool {
+	if c.Err() != nil {
+		return false
+	}
 	select {
 	case c.queue <- e:
 		return true
@@ -234,28 +211,11 @@ func (c *Conn) read(up func()) error {
 		if first := c.observe(&e); first {
 			up()
 		}
+		if e.Type == stream.TypePing && c.isDeaf() {
+			return errDeaf
+		}
 		if !isControl(&e) {
 			c.config.Hear(withoutTransmission(e), len(m.Data))
 		}
 	}
-}
-
-// observe records what an event tells about the server, and reports whether it is the first.
-func (c *Conn) observe(e *cot.Event) (first bool) {
-	if e.Type == stream.TypePong {
-		c.clock.set(e.Time)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !isControl(e) {
-		c.forwarded = time.Now()
-	}
-	first = !c.answered
-	c.answered = true
-	return first
-}
-
-// isControl reports whether an event is the server's own answer to this connection.
-func isControl(e *cot.Event) bool {
-	return e.Type == stream.TypePing || e.Type == stream.TypePong || strings.HasPrefix(e.Type, "t-x-takp")
 }

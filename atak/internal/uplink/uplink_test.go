@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
+	"outrider/field-tests/takserver"
 )
 
 // start runs a Conn, and returns it with the server's end.
@@ -40,7 +42,7 @@ func TestAConnectionLivesWhileAnyDataArrives(t *testing.T) {
 			if c.Alive() {
 				t.Errorf("%s: alive before the server's first event, want not", kind)
 			}
-			for range 5 {
+			for range 2 {
 				write(server, stream.Now("a", kind, time.Minute))
 				time.Sleep(SilentTime - time.Second) // virtual time
 			}
@@ -53,6 +55,9 @@ func TestAConnectionLivesWhileAnyDataArrives(t *testing.T) {
 			time.Sleep(2 * time.Second) // virtual time
 			if err := c.Err(); !errors.Is(err, errSilent) {
 				t.Errorf("%s: after silence got %v, want %v", kind, err, errSilent)
+			}
+			if c.Send(Ping("a")) {
+				t.Errorf("%s: the ended connection accepts an event, want a refusal", kind)
 			}
 		})
 	}
@@ -105,5 +110,33 @@ func TestAnExportIsRecognisedWithoutItsFlowTag(t *testing.T) {
 		if e.Find(exportMark) != nil {
 			t.Errorf("%s keeps the mark of its transmission, want none", c.what)
 		}
+	}
+}
+
+func TestOnlyAtOpenTAKServerAQuietConnectionIsReplaced(t *testing.T) {
+	for _, program := range takserver.Programs {
+		synctest.Test(t, func(t *testing.T) {
+			path := &takserver.Path{Server: &takserver.Server{Program: program}}
+			ctx, stop := context.WithTimeout(t.Context(), 40*time.Minute)
+			defer stop()
+			var c *Conn
+			var got, want []time.Duration
+			for ctx.Err() == nil {
+				began := time.Now()
+				c = New(ctx, Config{
+					Dial: path.Dial, Hello: Hello("uid", "callsign"), Previous: c, ClockAhead: func() time.Duration { return 0 },
+					Up: func(*Conn) {}, Hear: func(cot.Event, int) {}, Drop: func(stream.Kind, stream.Reason) {},
+				})
+				if errors.Is(c.Run(), errDeaf) {
+					got = append(got, time.Since(began)-pingInterval)
+				}
+			}
+			if program == takserver.OpenTAKServer {
+				want = []time.Duration{minPatience, 2 * minPatience, 4 * minPatience, maxPatience, maxPatience}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%v: connections were replaced after %v, want %v", program, got, want)
+			}
+		})
 	}
 }

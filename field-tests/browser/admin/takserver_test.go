@@ -3,11 +3,13 @@ package admin
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/freeports"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 )
 
 // The TAK server is the bridge of bob's node, which hands out a package like any other.
@@ -34,6 +36,10 @@ func TestATAKServerIsConnected(t *testing.T) {
 	d.fill("#tak-password", scenario.UserPassword)
 	d.Judge("tak-server-form")
 	d.finish("tak-server")
+	wait.Until(t, "the server to forward an event", func() bool { // what it sends to a new connection does not count
+		bob.Run("object", "put", "rally", "48.1,11.5")
+		return strings.Contains(alice.Run("atak", "server"), ", connected")
+	})
 	d.Shows("#tak-state", "Connected")
 	d.Judge("tak-server")
 	d.press("#tak-disconnect")
