@@ -90,7 +90,7 @@ func (o *Objects) noteAlert(it Item) (known bool) {
 		o.repeated = time.Now()
 		o.wake()
 	}
-	if !known {
+	if !known && (a == nil || !isSameCall(a.Item, it)) {
 		a = new(alert)
 		o.alerts[it.Key] = a
 	}
@@ -101,6 +101,14 @@ func (o *Objects) noteAlert(it Item) (known bool) {
 		o.confirm(a)
 	}
 	return known
+}
+
+// isSameCall reports whether two versions of an alert differ at most in place and details. The user
+// is then told only of recipients beyond those that an earlier version has reached.
+func isSameCall(a, b Item) bool {
+	_, before := pick([]Item{a})
+	_, after := pick([]Item{b})
+	return a.In == b.In && before != nil && after != nil && before.Type == after.Type
 }
 
 // confirm tells the user whom their alert has reached, if that has changed.

@@ -8,16 +8,18 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/object"
+	"outrider/atak/stream"
 )
 
 // An itemSession holds items, and records the drafts.
 type itemSession struct {
 	Session
-	items  []Item
-	drafts []Draft
+	items   []Item
+	drafts  []Draft
+	screens []Screen
 }
 
-func (s *itemSession) Screens() []Screen { return nil }
+func (s *itemSession) Screens() []Screen { return s.screens }
 
 func (s *itemSession) Items(context.Context, string) ([]Item, error) {
 	return slices.Clone(s.items), nil
@@ -26,6 +28,37 @@ func (s *itemSession) Items(context.Context, string) ([]Item, error) {
 func (s *itemSession) Put(_ context.Context, d Draft) error {
 	s.drafts = append(s.drafts, d)
 	return nil
+}
+
+// A quietScreen shows nothing but notices.
+type quietScreen struct{ noticeScreen }
+
+func (quietScreen) Show(cot.Event)       {}
+func (quietScreen) Pace(context.Context) {}
+func (quietScreen) Device() string       { return "phone" }
+
+func TestAMoveDoesNotRepeatWhomAnAlertHasReached(t *testing.T) {
+	screen := &quietScreen{noticeScreen{byID: map[string]string{}}}
+	session := &itemSession{screens: []Screen{screen}}
+	objects := NewObjects(Config{Voice: Voice{Now: time.Now}, Desk: session})
+	for version, c := range []struct {
+		kind string
+		want int // notices so far
+	}{{"b-a-o-tbl", 2}, {"b-a-o-tbl", 2}, {"b-a-o-opn", 4}} {
+		e := stream.Now("help", c.kind, time.Minute)
+		e.Point.Lat = float64(version)
+		body, err := object.Pack(e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, reached := range [][]string{nil, {"bravo"}} {
+			session.items = []Item{{In: "room", Key: e.UID, Body: body, Personal: true, Mine: true, Version: uint64(version), Readers: 1, Reached: reached}}
+			objects.Changed(t.Context(), session.items[0])
+		}
+		if len(screen.byID) != c.want {
+			t.Errorf("after version %d: got the notices %q, want %d", version, screen.byID, c.want)
+		}
+	}
 }
 
 func TestAnEmergencyMovesAtItsSender(t *testing.T) {
@@ -65,7 +98,7 @@ func TestAnEmergencyMovesAtItsSender(t *testing.T) {
 			}
 			session := &itemSession{items: []Item{s.item}}
 			objects := NewObjects(Config{Voice: Voice{Now: time.Now}, Desk: session})
-			objects.Changed(t.Context(), s.item)
+			objects.Furnish(t.Context(), new(quietScreen)) // as when the device connects after a restart
 			if err := objects.Follow(t.Context(), s.position, s.pause); err != nil {
 				t.Fatal(err)
 			}

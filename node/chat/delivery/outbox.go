@@ -161,6 +161,7 @@ func (ob *outbox) newOutgoing(a Address) *history.Record {
 	return &history.Record{
 		Msg: history.NewID(), Out: true, In: a.To.ID, Kind: a.To.Kind, From: ob.Device, Prec: a.Prec, SentMS: sent, Ahead: ahead, Unsure: !ob.Cfg.Clock.Trusted(),
 		TTL: int64(a.Ttl / time.Second), Ends: ob.Elapsed() + int64(a.Ttl/time.Second), State: chat.StateQueued,
+		ToGateway: a.To.Kind == identity.Direct && slices.Contains(chat.TAKGateways(ob.Cfg.Policies.Policy(ob.User)), a.To.User()),
 	}
 }
 

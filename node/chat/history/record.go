@@ -105,6 +105,8 @@ type Record struct {
 
 	Unlisted bool `cbor:"72,keyasint,omitempty"` // an own live position that is in no chat; see UnlistedPositions
 
+	ToGateway bool `cbor:"182,keyasint,omitempty"` // when it was sent, the policy named its recipient as a TAK gateway
+
 	Replaces *SealedRecord `cbor:"-"` // the user's previous live position, until this one is first sent
 }
 

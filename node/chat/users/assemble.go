@@ -31,7 +31,7 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
 		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms,
-		presence: u.parts.Presence, index: u.index, fileWaits: u.parts.FileWaits, repairs: u.parts.Repairs, items: u.parts.Items,
+		presence: u.parts.Presence, index: u.index, fileWaits: u.parts.FileWaits, repairs: u.parts.Repairs,
 	}
 	u.indexer = &indexer{base: u.base, index: ix, screens: u.parts.Screens, jobs: s.jobs}
 	s.assembleRequests(u, key)

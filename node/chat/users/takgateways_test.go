@@ -62,7 +62,6 @@ func TestAMessageForATAKServerSaysThatOnlyTheGatewayHasIt(t *testing.T) {
 		if got := must(a.session().Why(t.Context(), m.ID)).Summary.Code; got != "state_at_gateway" {
 			t.Errorf("got the summary %q, want state_at_gateway", got)
 		}
-		must(gateway.session().Talk().Items().Put(t.Context(), chat.ItemDraft{To: with(a.user.id), Space: contactsSpace, Key: "list", Body: []byte("COMMAND"), Personal: true}))
 		a.node.rule(a.user, chat.Policy{})
 		want(m, true)
 		q.ok(gateway.session().Fetched(t.Context(), []chat.MessageID{gateway.with(a.user)[0].ID}))

@@ -11,7 +11,6 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/items"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
@@ -156,7 +155,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 			return chat.Reason{Code: "not_opened", Text: "the node of " + name + " has it; " + name + " has not opened it yet", Hint: "nothing to do: it opens when " + name + " logs in"}
 		}
 	}
-	if vw.onlyAtGateway(m) {
+	if vw.onlyAtGateway(r, m) {
 		return chat.Reason{Code: "at_gateway", Text: "the gateway has it; its recipient at the TAK server has not confirmed it", Hint: "the gateway tells you if it gives up"}
 	}
 	if r.ToNewKey && m.State != chat.StateRecalled {
@@ -330,7 +329,6 @@ type views struct {
 	lifetimes *delivery.Lifetimes
 	repairs   *delivery.Repairs
 	hist      *history.History
-	items     *items.Shelf
 	remarks   *talk.Remarks
 	marks     *talk.Marks
 	presence  *delivery.Presence
