@@ -12,6 +12,8 @@ import (
 //   - A ping is sent back as it came.
 //   - A connection has the uid and callsign of its first event with a <contact>, even a marker's,
 //     and gets nothing before that.
+//   - A callsign belongs to the first uid that has had it, also after a restart. The events of a
+//     connection that claims it with another uid are dropped.
 //   - Connections with one uid share a queue, so only one of them gets each event. When one closes,
 //     the queue is unbound, and the others get nothing more.
 //   - Events keep <marti> and flow tags. Nothing is replayed or repeated, and nobody learns of a disconnection.
@@ -31,6 +33,9 @@ func (s openTAKServer) handle(from *client, e cot.Event) {
 	if !from.named() && e.Find("contact") != nil {
 		from.self = e
 	}
+	if from.named() && !s.mayUse(from.self.Callsign(), from.self.UID) {
+		return
+	}
 	callsigns, uids, _ := e.Dests()
 	served := map[string]bool{from.self.UID: true} // by uid
 	s.send(e, func(c *client) bool {
@@ -42,4 +47,14 @@ func (s openTAKServer) handle(from *client, e cot.Event) {
 		served[c.self.UID] = true
 		return true
 	})
+}
+
+func (s openTAKServer) mayUse(callsign, uid string) bool {
+	if s.devices == nil {
+		s.devices = map[string]string{}
+	}
+	if s.devices[callsign] == "" {
+		s.devices[callsign] = uid
+	}
+	return s.devices[callsign] == uid
 }

@@ -55,6 +55,7 @@ type Server struct {
 	stalled bool
 	log     []record
 	files   []*file
+	devices map[string]string // OpenTAKServer's uids, by callsign
 }
 
 // A client is one connection.

@@ -52,8 +52,8 @@ func (l *loop) connect(ctx context.Context, m *member) {
 		},
 	})
 	m.link, m.dialed = &link{party: m.party(), Conn: conn}, time.Now()
-	if m.seen.IsZero() {
-		m.seen = m.dialed
+	if m.seenBy.IsZero() {
+		m.seenBy = m.dialed.Add(startTime)
 	}
 	l.workers.Go(func() {
 		_ = conn.Run() // represent reads the error

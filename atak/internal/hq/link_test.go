@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"outrider/atak/cot"
@@ -115,6 +116,18 @@ func TestMembersWhoStayOfflineAreAFault(t *testing.T) {
 		n.oneConnection.Store(false)
 		hq.stay(2 * moment)
 		expectStatus(t, n, healthy)
+	})
+}
+
+func TestAMemberWhoseCallsignIsTakenIsAFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &takserver.Server{Program: takserver.OpenTAKServer}
+		earlier := newDevice(t, s, func(cot.Event) {})
+		earlier.send(presenceEvent(party{"ANDROID-a", alice.Callsign}, cot.Event{}))
+		earlier.Close()
+		n, hq := newNode(t, s, "tower"), newCommand(t, s)
+		hq.stay(2 * moment)
+		expectStatus(t, n, Status{Answers: true, Connected: true, Members: 2, Online: 2, Contacts: 1, Fault: "announcements of 1 of the users"})
 	})
 }
 

@@ -143,7 +143,7 @@ func (l *loop) hearBroadcast(ctx context.Context, e *cot.Event) {
 		}
 	case uplink.IsTagged(e):
 		if m := l.members.byUID[e.UID]; m != nil {
-			m.seen = time.Now()
+			m.seenBy = time.Now().Add(unseenTime)
 		}
 	case IsContact(e):
 		l.contacts.hear(party{e.UID, e.Callsign()})
@@ -262,7 +262,7 @@ func (l *loop) represent(ctx context.Context) {
 		switch {
 		case !l.election.holds(m.subject()):
 			m.disconnect()
-			m.dialed, m.seen = time.Time{}, time.Time{}
+			m.dialed, m.seenBy = time.Time{}, time.Time{}
 			m.lost = nil
 			if m.Shared {
 				m.List = "" // another gateway may send a newer one

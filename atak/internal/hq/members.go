@@ -45,7 +45,7 @@ type member struct {
 
 	link              *link // nil unless this gateway represents the member
 	dialed, announced time.Time
-	seen              time.Time    // when the server last passed their announcement to the feed's connection; at first, when they were dialed
+	seenBy            time.Time    // when their next announcement should have come back on the feed's connection
 	lost              *uplink.Conn // their last connection if it has failed, until the next one is alive
 	contested         bool         // another gateway has had a connection too, to which the server may still route
 }

@@ -41,7 +41,7 @@ func (l *loop) publishStatus() {
 		switch {
 		case m.online():
 			s.Online++
-			if time.Since(m.seen) > unseenTime {
+			if time.Now().After(m.seenBy) {
 				faults.unseen++
 			}
 		case m.lost != nil:
@@ -71,7 +71,7 @@ func (l *loop) fault(s Status, members memberFaults) string {
 		return "the server answers, but forwards nothing; if that lasts, ask its admin whether all its services run, and whether the certificate may read and write in a group"
 	case members.unseen > 0:
 		return fmt.Sprintf("the server does not pass on the announcements of %d of the users, so its people may not see them; "+
-			"ask its admin whether their callsigns are taken, and whether the certificate may read and write in one group", members.unseen)
+			"its admin must delete any earlier device with their callsigns (OpenTAKServer: EUDs), or let the certificate read the group that it writes to", members.unseen)
 	case l.members.excess > 0:
 		return fmt.Sprintf("policies name this gateway for %d users, but it serves %d; give some groups another gateway", s.Members, maxMembers)
 	case s.Waiting > 0 && (l.outbox.uploads.failing || l.inbox.downloads.failing):
