@@ -17,6 +17,9 @@ const (
 	// Limits of signs.patience. The least exceeds the minute between the announcements of a gateway's members.
 	minPatience = 90 * time.Second
 	maxPatience = 12 * time.Minute
+	// firstPatience replaces minPatience until the first forwarded event, which a gateway gets within
+	// seconds. OpenTAKServer now and then sends a new connection no broadcasts.
+	firstPatience = 25 * time.Second
 )
 
 // errDeaf ends a connection that gets nothing but its own pings. OpenTAKServer, which sends pings back,
@@ -77,7 +80,13 @@ func (s *signs) replayIsOver() bool {
 	return age > pingInterval
 }
 
-func (s *signs) isDeaf() bool { return time.Since(s.QuietSince()) > s.patience }
+func (s *signs) isDeaf() bool {
+	patience := s.patience
+	if patience == minPatience && s.Forwarded().IsZero() {
+		patience = firstPatience
+	}
+	return time.Since(s.QuietSince()) > patience
+}
 
 // Answered reports whether the server has sent an event.
 func (s *signs) Answered() bool {

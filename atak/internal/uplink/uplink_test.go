@@ -44,8 +44,9 @@ func TestAConnectionLivesWhileAnyDataArrives(t *testing.T) {
 			}
 			for range 2 {
 				write(server, stream.Now("a", kind, time.Minute))
-				time.Sleep(SilentTime - time.Second) // virtual time
+				time.Sleep(20 * time.Second) // virtual time: longer than a replay, shorter than firstPatience
 			}
+			time.Sleep(SilentTime - 21*time.Second) // virtual time: the first event alone would not have kept it alive
 			if !c.Alive() {
 				t.Errorf("%s: ended with %v, want alive", kind, c.Err())
 			}
@@ -131,8 +132,8 @@ func TestOnlyAtOpenTAKServerAQuietConnectionIsReplaced(t *testing.T) {
 					got = append(got, time.Since(began)-pingInterval)
 				}
 			}
-			if program == takserver.OpenTAKServer {
-				want = []time.Duration{minPatience, 2 * minPatience, 4 * minPatience, maxPatience, maxPatience}
+			if program == takserver.OpenTAKServer { // the first ends at the ping after firstPatience
+				want = []time.Duration{pingInterval, 2 * minPatience, 4 * minPatience, maxPatience, maxPatience}
 			}
 			if !slices.Equal(got, want) {
 				t.Errorf("%v: connections were replaced after %v, want %v", program, got, want)
