@@ -59,6 +59,7 @@ var publicRoots *x509.CertPool
 
 // enrolmentTLS accepts the server's own certificate, or a publicly trusted one, which many servers have on
 // this port alone. Anybody can get a publicly trusted certificate, so that one must name the server.
+// It is refused if the operator has given a pin. A pin that was only learnt is that of the event stream.
 func (f *Feed) enrolmentTLS(roots []*x509.Certificate, pin string) *tls.Config {
 	host, _, _ := net.SplitHostPort(f.Remote) // Parse has checked it
 	conf := f.serverTLS(tls.Certificate{}, roots, pin)
@@ -74,6 +75,9 @@ func (f *Feed) enrolmentTLS(roots []*x509.Certificate, pin string) *tls.Config {
 		}
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: publicRoots, Intermediates: intermediates, CurrentTime: f.certificateTime()}); err != nil {
 			return ownErr
+		}
+		if f.Pin != "" {
+			return errors.New("this port has a publicly trusted certificate, not the pinned key; log in without --pin and compare the key that is printed, or use a connection package")
 		}
 		if err := leaf.VerifyHostname(host); err != nil {
 			return fmt.Errorf("%w; give the server's host name as its address", err)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 )
@@ -26,7 +27,7 @@ func TestEnrolmentChecksTheNameOfAPubliclyTrustedCertificate(t *testing.T) {
 		host, pin, want string
 	}{
 		"its name":            {named(public, "localhost"), "localhost", "", "<nil>"},
-		"beside a pin":        {named(public, "localhost"), "localhost", streamPin, "<nil>"},
+		"beside a pin":        {named(public, "localhost"), "localhost", streamPin, "without --pin"},
 		"another name":        {named(public, "other.test"), "localhost", "", "valid for other.test"},
 		"by address":          {named(public, "localhost"), "127.0.0.1", "", "give the server's host name"},
 		"unknown CA":          {named(unknown, "localhost"), "localhost", "", "unknown authority"},
@@ -35,6 +36,7 @@ func TestEnrolmentChecksTheNameOfAPubliclyTrustedCertificate(t *testing.T) {
 	} {
 		s := Setup{Address: c.host, Pin: c.pin, EnrollPort: enrolmentPort(t, ca, c.shown), Login: "unit", LoginPassword: "right"}
 		f := &Feed{Spec: must(Parse(s.entry())), Pins: t.TempDir()}
+		must(0, os.WriteFile(f.pinFile(), []byte(streamPin), 0o600)) // as after an earlier connection
 		if _, err := f.enrol(t.Context(), s, []*x509.Certificate{ca.Leaf}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
