@@ -32,6 +32,9 @@ type Bridging struct {
 	// Doubt, if positive, says that readers may have moved behind the channel. What was withheld
 	// enters, and so does what is written within that time.
 	Doubt time.Duration
+	// Covered says that faster media reach every neighbour on the channel. This node's own positions
+	// are then made at the pace of those media, and wait for the share like positions from elsewhere.
+	Covered bool
 }
 
 // Bridge sets how a channel treats bundles from elsewhere. A channel starts with the zero Bridging.
@@ -109,7 +112,8 @@ func (d *channelDriver) offer(now time.Duration, it broadcast.Item) {
 	if it.Class == broadcast.Live {
 		series = seriesOf(it.Key, b.Header)
 	}
-	paced := series != 0 && !it.Own && d.packet == nil // a packet radio has its own share for positions
+	pacedByAuthor := it.Own && !br.Covered
+	paced := series != 0 && !pacedByAuthor && d.packet == nil // a packet radio has its own share for positions
 	if !e.Spare && !paced || !br.queue.Add(now, e, series) {
 		d.enter(now, e)
 	}

@@ -18,7 +18,6 @@ import (
 	"outrider/node/internal/admin/audit"
 	"outrider/node/internal/admin/configlink"
 	"outrider/node/internal/base/space"
-	"outrider/node/internal/monitor"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/mail"
 	"outrider/node/rules"
@@ -63,6 +62,7 @@ func (n *member) newFleet() *fleet.Manager {
 		Box: n.box, Home: n.home, Roster: n.roster, Agent: n.agent, Blobs: n.store.Blobs(), Clock: n.clock, Settings: n.cfg, Version: n.version, Log: n.log,
 		Core: uplink.CoreNode, Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName, Failing: n.disk.Failing,
 		Card: n.listeners.Page.Card, Usage: n.activity.Report, Stick: n.drives.Syncing, Heard: n.monitor.Heard, Policies: n.rules.State,
+		LinkClass: n.linkClass,
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
 			return n.admin.Dated(n.admin.Key(ctx, password))
 		},
@@ -90,7 +90,7 @@ func (n *member) newArchiveFeed() *archivefeed.Service {
 		Key: n.home.Key(), Network: n.root.ID(), Agent: n.agent, Store: rows, Restored: n.home.Restored(), Roster: n.roster, People: n.people, Named: archive.Named{Rules: n.rules},
 		Hosted: n.home.Accounts.Users, NameOf: n.peerName, MaxLife: n.root.Preset().MaxDelay(),
 		Now: n.clock.Now, Wake: n.reach.News, Log: n.log,
-		PacketRadio: n.radios.Any, Channel: func() chat.Channel { return monitor.Thinnest(n.agent.Channels()) },
+		Paths: n.paths,
 		Inbox: func(id identity.UserID) archivefeed.Inbox {
 			s, ok := n.chat.Session(id)
 			if !ok {

@@ -90,6 +90,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	n.people = directory.People{Roster: n.roster, Submit: n.control.Submit, Rules: n.rules}
 
 	n.radios = n.openRadios()
+	n.paths = n.newPaths()
 	n.eraser = n.newEraser()
 	links, err := n.transports(m, n.radios.Remembering(n.neighbours().Admission), n.secrets, n.eraser)
 	if err != nil {
@@ -106,7 +107,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	n.post = mail.New(mail.Deps{
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() }, Gateway: func() chat.Gateway { return n.coreAccess().Best() },
-		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Shown, Log: n.log,
+		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Paths: n.paths, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Shown, Log: n.log,
 		Witnesses: func(readers []identity.NodeID) []routing.Witness { return n.unit.Witnesses(readers) },
 	})
 	n.store.Blobs().OnDamage(n.post.LeavesLost)
@@ -171,7 +172,7 @@ func (n *member) assembleOperations() {
 		Reach: n.reach, Process: n.process, Settings: n.cfg, Clock: n.clock, Time: n.netTime, Store: n.store, Disk: n.disk, Roster: n.roster, Rules: n.rules, Admin: n.admin,
 		Agent: n.agent, Core: n.core, Drives: n.drives, Chat: n.chat, Calls: n.calls, Bridge: n.bridge, NameOf: n.peerName,
 		Cloned: func() bool { return n.near.Cloned() || n.fleet.Cloned() },
-		Radios: n.radios.Overview, Silences: n.silence.List,
+		Paths:  n.paths, Radios: n.radios.Overview, Silences: n.silence.List,
 	}
 	n.fleet = n.newFleet()
 	n.audit = n.newAudit()

@@ -3,7 +3,6 @@ package node
 import (
 	"time"
 
-	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/node/archive"
 	"outrider/node/calls"
@@ -13,7 +12,6 @@ import (
 	"outrider/node/internal/directory"
 	"outrider/node/internal/messaging/fieldreport"
 	"outrider/node/internal/messaging/pocket"
-	"outrider/node/internal/monitor"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/live"
 	"outrider/node/mail"
@@ -27,8 +25,8 @@ func (n *member) chatConfig() chat.Config {
 	rows, files := mail.ForChat(n.store)
 	return chat.Config{
 		Self: n.home.ID(), Network: n.root.ID(), TagKeys: n.tagKeys(), MaxTTL: d, MaxDelay: d,
-		ReplyKeys: n.cfg.LinkClass() != cla.Radio, NoLastResort: n.root.Preset() == identity.PresetOpsec,
-		Channel: func() chat.Channel { return monitor.Thinnest(n.agent.Channels()) }, Unmarked: n.root.Preset() == identity.PresetOpsec,
+		ReplyKeys: true, NoLastResort: n.root.Preset() == identity.PresetOpsec, Unmarked: n.root.Preset() == identity.PresetOpsec,
+		Paths: n.paths, PacketRadio: n.radios.Any,
 		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
@@ -36,12 +34,7 @@ func (n *member) chatConfig() chat.Config {
 		HidePosition:  fieldreport.HidePosition,
 		ServesTAK:     func() bool { return n.bridge.Current() != nil },
 		KeyTime:       n.agent.KeyTime,
-		ArchiveKeeper: n.feed, ArchiveKeys: n.people, AllOverIP: func() bool { return monitor.AllOverIP(n.agent.Neighbours(), n.agent.Channels()) },
-		NodeOverIP: func(id identity.NodeID) bool {
-			return monitor.NodesOverIP(n.agent.Neighbours(), n.agent.Channels())[id]
-		},
-		SlowestHop:  func(to []identity.NodeID) (identity.NodeID, uint64) { return n.unit.Map().Slowest(to) },
-		CallAddress: calls.Address(n.cfg), PacketRadio: n.radios.Any, OverIP: func() bool { return monitor.OverIP(n.agent.Neighbours(), n.agent.Channels()) },
+		ArchiveKeeper: n.feed, ArchiveKeys: n.people, CallAddress: calls.Address(n.cfg),
 	}
 }
 

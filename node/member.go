@@ -27,6 +27,7 @@ import (
 	"outrider/node/internal/admin/archivefeed"
 	"outrider/node/internal/admin/audit"
 	"outrider/node/internal/admin/capture"
+	"outrider/node/internal/base/paths"
 	"outrider/node/internal/base/sleep"
 	"outrider/node/internal/directory"
 	"outrider/node/internal/identity/access"
@@ -64,6 +65,7 @@ type member struct {
 	roster  *roster.Roster // the known certificates and revocations
 	agent   *mesh.Shell    // the mesh agent, which stores and forwards encrypted messages
 	reach   *reach.Reach   // known peers and dialling
+	paths   *paths.Service // the path to any set of readers
 	radios  *packetradio.Service
 	texts   *textbridge.Service
 	chat    *users.Service
@@ -150,6 +152,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 		return agentErr
 	})
 	g.Go(func() error { return n.post.Run(ctx, events) })
+	g.Go(func() error { return n.paths.Run(ctx, n.observeContacts) })
 	g.Go(func() error { return n.chat.Run(ctx) })
 	g.Go(func() error { return n.control.Run(ctx) })
 	g.Go(func() error { return n.bridge.Run(ctx) })

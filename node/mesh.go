@@ -91,7 +91,7 @@ func (n *member) contact(peer identity.NodeID, up bool) {
 		n.log.Info("contact ended", "peer", peer.Short())
 	}
 	n.reach.TellLink(peer)
-	n.chat.Handle(chat.ContactsChanged{})
+	n.contactsChanged()
 }
 
 func (n *member) linked() []identity.NodeID { return monitor.Linked(n.agent) }
@@ -126,7 +126,7 @@ func (n *member) newUplink() *uplink.Uplink {
 		Secret:  func() identity.NetworkSecret { return n.roster.Secrets()[0] },
 		Now:     n.clock.Shown,
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
-		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
+		Changed: n.contactsChanged,
 		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, PolicyChanged: n.rules.Changed, Urgent: n.roster.Urgent,
 		CertificateTime: n.clock.Now,
 		Dial:            n.around.DialCore, StreamPair: n.around.StreamPair,
@@ -138,7 +138,7 @@ func (n *member) newGateways() *gateway.Service {
 	return gateway.New(gateway.Deps{
 		Key: n.home.Key(), Preset: n.root.Preset(), Agent: n.agent, Trust: n.neighbours(), Secrets: n.roster.Secrets, Roster: n.conditions.Next,
 		Member:  func(id identity.NodeID) bool { _, ok := n.roster.Node(id); return ok },
-		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
+		Changed: n.contactsChanged,
 		Local:   func(tag identity.Tag) bool { return n.netTime.StaysInUnit(tag) },
 		OnLinks: n.onLinks, Now: n.clock.Shown, Wake: n.reach.News, Log: n.log,
 	})
@@ -161,15 +161,21 @@ func (n *member) inContact() (nodes []identity.NodeID) {
 	return nodes
 }
 
-// onLinks lists the nodes that mail reaches over links: the linked ones, and the members of the
-// LAN, to which those pass it on.
-func (n *member) onLinks() (nodes []identity.NodeID) {
+// lanMembers lists the members of the LAN, without those that cannot be dialled.
+func (n *member) lanMembers() (nodes []identity.NodeID) {
 	unreachable := n.reach.Unreachable()
 	for _, m := range n.near.Members() {
 		if !slices.Contains(unreachable, m.ID) {
 			nodes = append(nodes, m.ID)
 		}
 	}
+	return nodes
+}
+
+// onLinks lists the nodes that mail reaches over links: the linked ones, and the members of the
+// LAN, to which those pass it on.
+func (n *member) onLinks() []identity.NodeID {
+	nodes := n.lanMembers()
 	for _, nb := range n.agent.Neighbours() {
 		if nb.Link != 0 && nb.Peer != uplink.CoreNode && nb.Addr != mesh.StickAddr {
 			nodes = append(nodes, nb.Peer)

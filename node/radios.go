@@ -6,7 +6,6 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/egress"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/internal/admin/hosthelper"
 	"outrider/node/internal/admin/hostwifi"
 	"outrider/node/internal/messaging/textbridge"
@@ -42,7 +41,7 @@ func (n *member) openRadios() *packetradio.Service {
 	return packetradio.Open(packetradio.Deps{
 		Dir: n.home.Place(packetradio.Dir), Shelf: n.home.Shelf(), Agent: n.agent, Open: n.around.Radio,
 		Serve:      func(ctx context.Context, c mesh.ChannelConfig) error { return n.reach.ServeRadio(ctx, c) },
-		Changed:    func() { n.chat.Handle(chat.ContactsChanged{}) },
+		Changed:    n.contactsChanged,
 		Interfaces: n.interfaceNames, Silent: n.silence.On, Now: n.clock.Now, Log: n.log,
 	})
 }
@@ -50,7 +49,7 @@ func (n *member) openRadios() *packetradio.Service {
 func (n *member) silenceHooks() silence.Hooks {
 	return silence.Hooks{
 		Before: func() {
-			n.chat.Handle(chat.ContactsChanged{})
+			n.contactsChanged()
 			n.radios.SilenceChanged()
 		},
 		After: n.reach.SilenceChanged, Warnings: n.radios.SilenceWarnings,

@@ -45,9 +45,9 @@ var mechanisms = []mechanism{{
 		`Duration\([\w.]*[bB]urst ?- ?1\)`, `= (max|later)\([\w.]+, now\)( \+|\.Add)`),
 	examples: []string{`type bucket struct{`, `every*time.Duration(burst-1)`, `a.until = max(a.until, now) + cost`},
 	allowed: map[string]string{
-		"mesh/internal/":                    "deterministic code, which must not use floating point",
-		"media/cascade/internal/hop/":       "models the queue of a link whose rate changes",
-		"node/chat/users/internal/airtime/": "schedules receipts at random times",
+		"mesh/internal/":              "deterministic code, which must not use floating point",
+		"media/cascade/internal/hop/": "models the queue of a link whose rate changes",
+		"node/internal/base/paths/":   "schedules receipts at random times",
 	},
 }, {
 	use:      "mesh/egress, which keeps radio silence",

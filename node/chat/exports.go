@@ -85,7 +85,7 @@ type (
 	CallStatus = chat.CallStatus
 	// Carried is the event that a neighbour has stored a copy of a bundle.
 	Carried = chat.Carried
-	// A Channel holds the node's measurements of its most constrained shared radio channel.
+	// A Channel holds the node's measurements of a shared radio channel.
 	Channel = chat.Channel
 	// A Clock provides the node's wall time and elapsed time, and says whether they can be trusted.
 	Clock = chat.Clock

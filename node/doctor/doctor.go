@@ -91,6 +91,9 @@ type Running struct {
 	Heard    time.Time // when any peer was last heard
 	Cloned   bool      // another machine uses this node's key
 	Foreign  uint64    // number of packets received from other networks
+
+	SlowContacts bool // the best path to a neighbour is a slow radio, or last was
+
 	Last     time.Time // when the last such packet arrived
 	Core     Core
 	Position Position
@@ -255,11 +258,11 @@ const noPeerGrace = time.Minute
 
 // peerSilenceLimit returns how long all known peers may be silent before that is reported. It
 // is longer on slow links, where contacts are rare.
-func peerSilenceLimit(c cla.Class) time.Duration {
-	switch c {
-	case cla.Radio:
+func peerSilenceLimit(e Env) time.Duration {
+	switch class := e.Config.LinkClass(); {
+	case class == cla.Radio || e.Running.SlowContacts:
 		return 20 * noPeerGrace
-	case cla.WiFi:
+	case class == cla.WiFi:
 		return 10 * noPeerGrace
 	}
 	return noPeerGrace
@@ -287,7 +290,7 @@ func checkMesh(_ context.Context, e Env) (out []Finding) {
 		}
 		out = append(out, found("no-peer-ever", "seeds", seeds))
 	}
-	if r, wait := e.Running, peerSilenceLimit(e.Config.LinkClass()); r.Answers && r.Peers > 0 && r.Linked == 0 && r.Uptime >= wait && e.Now().Sub(r.Heard) >= wait {
+	if r, wait := e.Running, peerSilenceLimit(e); r.Answers && r.Peers > 0 && r.Linked == 0 && r.Uptime >= wait && e.Now().Sub(r.Heard) >= wait {
 		heard := "never"
 		if !r.Heard.IsZero() {
 			heard = r.Heard.Local().Format("2006-01-02 15:04")

@@ -312,6 +312,11 @@ func TestMesh(t *testing.T) {
 	if got := ids(checkMesh(t.Context(), e)); !slices.Equal(got, []string{"peers-silent"}) {
 		t.Errorf("nobody answers any more: %v", got)
 	}
+	e.Running.SlowContacts = true
+	if got := checkMesh(t.Context(), e); got != nil {
+		t.Errorf("after five minutes on a slow radio: %v, want no finding", got)
+	}
+	e.Running.SlowContacts = false
 	e.Config.Profile = config.ProfileWiFi
 	if got := checkMesh(t.Context(), e); got != nil {
 		t.Errorf("between two contacts: %v", got)

@@ -28,6 +28,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh"
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/config"
@@ -77,6 +78,9 @@ type Deps struct {
 	Admin  func(ctx context.Context, password []byte) (home.Signer, error)
 
 	Policies func() policy.State // for the pinned release key; may be nil
+	// LinkClass returns the class of medium over which the node finds its neighbours. If it is nil,
+	// the profile in Settings decides.
+	LinkClass func() cla.Class
 }
 
 const (

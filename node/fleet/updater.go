@@ -120,7 +120,7 @@ func (u *updater) step(ctx context.Context) time.Duration {
 		return busyStep
 	}
 	if update.State == note.Ready { // other nodes' reports trigger steps; this timer only checks the queue's timeouts
-		watch, _ := trialTimes(o.rollout, u.env.Settings.LinkClass())
+		watch, _ := trialTimes(o.rollout, u.linkClass())
 		return min(watch/10, idleStep)
 	}
 	return idleStep
@@ -153,6 +153,13 @@ func (u *updater) restart(ctx context.Context, current news, s boot.State) {
 	<-ctx.Done()
 }
 
+func (u *updater) linkClass() cla.Class {
+	if u.env.LinkClass == nil {
+		return u.env.Settings.LinkClass()
+	}
+	return u.env.LinkClass()
+}
+
 // trialTimes returns two durations for an order's trial: how long the node must keep answering,
 // and how long the node may take to find a neighbour.
 func trialTimes(o note.Order, class cla.Class) (watch, within time.Duration) {
@@ -161,10 +168,10 @@ func trialTimes(o note.Order, class cla.Class) (watch, within time.Duration) {
 
 func (u *updater) trial(ctx context.Context, o note.Order, setup boot.Setup) *boot.Trial {
 	t := &boot.Trial{Setup: setup, Order: o.Number, Update: o.Kind == note.Word}
-	t.Watch, t.Within = trialTimes(o, u.env.Settings.LinkClass())
+	t.Watch, t.Within = trialTimes(o, u.linkClass())
 	lately := 24 * time.Hour
 	if t.Update || o.Number == u.imported() { // config links are brought to nodes that are already cut off
-		lately = byClass[u.env.Settings.LinkClass()].lately
+		lately = byClass[u.linkClass()].lately
 	}
 	for id, at := range u.env.Heard(ctx) {
 		t.Contact = t.Contact || u.env.isNodeOrCore(id) && u.env.Clock.Now().Sub(at) < lately
@@ -259,7 +266,7 @@ func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outc
 
 func (u *updater) myTurn(rollout note.Order) bool {
 	others := u.ledger.updateOutcomes()
-	watch, within := trialTimes(rollout, u.env.Settings.LinkClass())
+	watch, within := trialTimes(rollout, u.linkClass())
 	return u.queue.turn(time.Now(), u.env.self, rollout, others, watch, within)
 }
 

@@ -18,6 +18,7 @@ import (
 	"outrider/mesh/routing"
 	"outrider/node/chat"
 	"outrider/node/internal/admin/status"
+	"outrider/node/internal/base/paths"
 )
 
 // maxCarriers is how many carriers (nodes that took a copy) are remembered for one bundle.
@@ -55,6 +56,8 @@ type Deps struct {
 	Silence func() (ends time.Time, all bool)
 	// Witnesses returns mesh.SubmitOptions.Witnesses for the recipients' nodes. It may be nil.
 	Witnesses func(readers []identity.NodeID) []routing.Witness
+	// Paths finds the paths to other nodes. If it is nil, only the agent's neighbours are known.
+	Paths paths.Finder
 }
 
 // A Post implements chat.Agent on top of the mesh agent, and passes the agent's events to chat.

@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/node/internal/admin/status"
+	"outrider/node/internal/base/paths"
 )
 
 func TestTracesAreBounded(t *testing.T) {
@@ -46,10 +47,12 @@ func TestTracesAreBounded(t *testing.T) {
 
 func TestForecastUsesTheMeasuredRate(t *testing.T) {
 	now, peers := time.Now(), []identity.NodeID{{1}}
+	found := paths.New(paths.Config{}, false)
+	found.Update(paths.State{Radios: []paths.Radio{{Channel: paths.Channel{RateBps: 9600, Nodes: 2, Load: 50}, Neighbours: peers}}})
 	o := transferOutlook{
 		now:      now,
 		contacts: map[identity.NodeID][]status.Contact{peers[0]: {{Peer: peers[0], Class: cla.Radio.String(), Start: now.Add(-time.Hour)}}},
-		channels: []mesh.ChannelStatus{{RateBps: 9600, LoadPercent: 50, Neighbours: peers}},
+		paths:    found,
 	}
 	// Half of 9.6 kb/s needs 200 s for the bytes alone.
 	if f := o.forecast(120_000, mesh.Flow{}, peers); f == nil || f.In < 200*time.Second || f.In > 400*time.Second {
@@ -73,7 +76,7 @@ func TestNoForecastWithoutProgress(t *testing.T) {
 		"moved in the last contact": {status.Contact{Class: "lan", Start: ago(900), End: ago(600)}, 601 * time.Second, true},
 		"unused last contact":       {status.Contact{Class: "lan", Start: ago(900), End: ago(600)}, time.Hour, false},
 	} {
-		o := transferOutlook{now: now, contacts: map[identity.NodeID][]status.Contact{peer: {c.contact}}}
+		o := transferOutlook{now: now, paths: paths.New(paths.Config{}, false), contacts: map[identity.NodeID][]status.Contact{peer: {c.contact}}}
 		if got := o.forecast(1e6, mesh.Flow{Idle: c.idle}, []identity.NodeID{peer}) != nil; got != c.want {
 			t.Errorf("%s: has a forecast = %v, want %v", name, got, c.want)
 		}

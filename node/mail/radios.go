@@ -4,13 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"outrider/mesh"
 	"outrider/mesh/blob"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 	"outrider/node/chat"
 	"outrider/node/internal/admin/status"
+	"outrider/node/internal/base/paths"
+	"outrider/node/internal/base/paths/observe"
 )
 
 // Radios are a node's packet radios. They carry only files that their senders have confirmed.
@@ -38,11 +39,42 @@ func (p *Post) byRadio(c *chat.Course, root blob.Root, left uint64) {
 
 // onPacketRadio includes past contacts that may have been: their records do not name the radio.
 func (o transferOutlook) onPacketRadio(k status.Contact) bool {
-	return k.Packet || !k.End.IsZero() && k.Class == cla.Radio.String() && slices.ContainsFunc(o.channels, func(c mesh.ChannelStatus) bool { return c.Packet })
+	return k.Packet || !k.End.IsZero() && k.Class == cla.Radio.String() && o.pathTo().PacketPossible
 }
 
 func (o transferOutlook) linked(nodes []identity.NodeID) bool {
 	return slices.ContainsFunc(nodes, func(id identity.NodeID) bool {
 		return slices.ContainsFunc(o.contacts[id], func(k status.Contact) bool { return k.End.IsZero() })
 	})
+}
+
+// reachedOverIP reports whether a recipient is in contact without a packet radio, perhaps through bridges.
+func (o transferOutlook) reachedOverIP(nodes []identity.NodeID) bool {
+	path := o.pathTo(nodes...)
+	return path.Known && !path.Packet
+}
+
+// radioRate returns the rate of the radio over which a node is in contact, or 0.
+func (o transferOutlook) radioRate(peer identity.NodeID) uint64 {
+	if path := o.pathTo(peer); path.Known {
+		return path.RateBps
+	}
+	return 0
+}
+
+// pathTo returns the path to a recipient on some nodes, or without any the unknown path.
+func (o transferOutlook) pathTo(nodes ...identity.NodeID) paths.Path {
+	return o.paths.To(paths.Reader{Nodes: nodes})
+}
+
+// finder returns Deps.Paths, or else the paths to the agent's neighbours as they are now.
+func (p *Post) finder() paths.Finder {
+	if p.d.Paths != nil {
+		return p.d.Paths
+	}
+	state := observe.Media(p.d.Agent.Neighbours(), p.d.Agent.Channels(), p.d.CoreNode)
+	state.PacketRadio = slices.ContainsFunc(state.Radios, func(r paths.Radio) bool { return r.Packet })
+	neighbours := paths.New(paths.Config{}, state.PacketRadio)
+	neighbours.Update(state)
+	return neighbours
 }

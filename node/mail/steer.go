@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/steer"
 	"outrider/node/chat"
 	"outrider/node/internal/admin/status"
+	"outrider/node/internal/base/paths"
 )
 
 var _ chat.Helm = (*Post)(nil)
@@ -66,7 +67,7 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, recipientNodes [][]
 		if left == 0 {
 			continue
 		}
-		if !history.linked(nodes) {
+		if !history.linked(nodes) && !history.reachedOverIP(nodes) {
 			unlinked = max(unlinked, left)
 		}
 		if history.stalled(flow, nodes) {
@@ -93,7 +94,7 @@ type transferOutlook struct {
 	rule     steer.Rule
 	unknown  bool // the agent has no bundle that names the file
 	contacts map[identity.NodeID][]status.Contact
-	channels []mesh.ChannelStatus
+	paths    paths.Finder
 }
 
 // usualRates are the default file throughputs of the link classes, in bytes per second, used
@@ -101,15 +102,11 @@ type transferOutlook struct {
 var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String(): 28_000, cla.LAN.String(): 10_000_000}
 
 func (p *Post) outlook(ctx context.Context, t mesh.Transfer) transferOutlook {
-	o := transferOutlook{now: p.d.Now(), rule: t.Rule, unknown: t.Coming.Peer.IsZero(), contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
+	o := transferOutlook{now: p.d.Now(), rule: t.Rule, unknown: t.Coming.Peer.IsZero(), contacts: map[identity.NodeID][]status.Contact{}, paths: p.finder()}
 	list, _ := p.d.Contacts(ctx) // without them there is no forecast
-	overRadio := map[identity.NodeID]bool{}
-	for _, n := range p.d.Agent.Neighbours() {
-		overRadio[n.Peer] = n.OverRadio
-	}
 	for _, k := range list {
 		medium := steer.Radio
-		if k.Class == cla.LAN.String() && !overRadio[k.Peer] {
+		if k.Class == cla.LAN.String() && o.radioRate(k.Peer) == 0 {
 			medium = steer.Cable
 		}
 		if t.Rule.Way.Takes(medium) && !o.onPacketRadio(k) && !slices.Contains(t.Holding, k.Peer) && !slices.Contains(t.Liars, k.Peer) {
@@ -123,11 +120,13 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) transferOutlook {
 // the estimate starts from the airtime that other traffic leaves free. It subtracts losses, and
 // a quarter for framing and pauses.
 func (o transferOutlook) rate(k status.Contact) uint64 {
-	for _, c := range o.channels {
-		if !c.Packet && k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
-			spare := min(100-c.LoadPercent+c.LoadByKind["files"]+c.LoadByKind["overhead"], 100)
-			return max(c.RateBps/8*uint64(max(spare, 10)*(100-c.LossPercent))*3/4/(100*100), 1)
-		}
+	rateBps := o.radioRate(k.Peer)
+	if c := o.pathTo(k.Peer).Channel; rateBps > 0 && c.RateBps == rateBps && !c.Packet && k.Class == cla.Radio.String() {
+		spare := min(100-c.Load+c.FileLoad+c.OverheadLoad, 100)
+		return max(c.RateBps/8*uint64(max(spare, 10)*(100-c.Loss))*3/4/(100*100), 1)
+	}
+	if rateBps > 0 && k.End.IsZero() { // a link may be slower than its class
+		return max(min(usualRates[k.Class], rateBps/8), 1)
 	}
 	return usualRates[k.Class]
 }

@@ -140,8 +140,8 @@ func (u *account) SharePosition(ctx context.Context, people []atak.PersonID, p a
 	return out, u.failed(err)
 }
 
-// PositionInterval returns the minimum time between a client's positions, which grows on a busy
-// radio channel.
+// PositionInterval returns the minimum time between a client's positions, which grows if they
+// enter a thin radio channel.
 func (u *account) PositionInterval() time.Duration { return u.session.PositionInterval() }
 
 func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadCloser, error) {

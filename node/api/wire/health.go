@@ -13,10 +13,11 @@ type Health struct {
 	Foreign       uint64          `json:"foreign"`             // gossip packets that no key of this network decrypts
 	Cloned        bool            `json:"cloned,omitempty"`    // another machine has this node's key
 	ForeignLast   time.Time       `json:"foreign_last,omitzero"`
-	Crowded       uint64          `json:"strangers_crowded"` // unauthenticated mesh connections dropped for lack of room
-	Refused       uint64          `json:"strangers_refused"` // mesh connections that were not admitted
-	Queue         []HealthQueue   `json:"queue"`             // FLASH first
-	Links         []HealthLinks   `json:"links"`             // by class
+	Crowded       uint64          `json:"strangers_crowded"`       // unauthenticated mesh connections dropped for lack of room
+	Refused       uint64          `json:"strangers_refused"`       // mesh connections that were not admitted
+	Queue         []HealthQueue   `json:"queue"`                   // FLASH first
+	Links         []HealthLinks   `json:"links"`                   // by class
+	SlowContacts  bool            `json:"slow_contacts,omitempty"` // even the best path to a neighbour is a slow radio; while the node is alone, its last one was
 	Channels      []Channel       `json:"channels,omitempty"`
 	Radios        []Radio         `json:"radios,omitempty"`
 	Silences      []Silence       `json:"silences,omitempty"`

@@ -12,7 +12,7 @@ import (
 // the text by multicast. It takes 18 B, so it is left out where only packet radios lead to the readers.
 // The shorter id of a gateway's text stays, for repeatsGateway.
 func (ob *outbox) innerOf(r *history.Record, e envelope.EpochID) (envelope.Inner, error) {
-	if len(r.Talk.ClientID) >= 16 && ob.Cfg.HasPacketRadio() && ob.Cfg.OverIP != nil && !ob.Cfg.OverIP() &&
+	if len(r.Talk.ClientID) >= 16 && ob.epochs.PathIn(e).PacketOnly &&
 		ob.epochs.Form(e, content.TypeText, r.Prec) != envelope.FormStandard && !slices.ContainsFunc(ob.addressees(r), ob.hostedHere) {
 		r = new(*r)
 		r.Talk.ClientID = nil

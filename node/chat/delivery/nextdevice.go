@@ -192,7 +192,7 @@ func (nd *nextDevices) rememberVerified(ctx context.Context, r *history.Record, 
 // awaitsNextPosition reports whether r is a measured live position on a slow channel. That is not
 // encrypted again: the next follows anyway, and all who share positions would send new keys at once.
 func (ob *outbox) awaitsNextPosition(r *history.Record) bool {
-	return r.Unreceipted() && ob.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered
+	return r.Unreceipted() && r.Location().Fix.Source != chat.SourceEntered && ob.Cfg.PathToUsers(ob.people.Others(r.To())...).Scarce()
 }
 
 // markForConsent reports whether it has changed r.

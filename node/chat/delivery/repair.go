@@ -3,7 +3,6 @@ package delivery
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -201,17 +200,8 @@ func supportsRepair(cfg *chat.Config, u identity.UserID) bool {
 	return cfg.Roster.Understands(u, uint64(content.KindRepair))
 }
 
-// assumedRadioBps is the rate of a reader's packet radio where this node has not measured it.
-const assumedRadioBps = 1000
-
 // pathTo describes the slowest radio on the way to some users, in a conversation of so many devices.
 func pathTo(cfg *chat.Config, devices int, users ...identity.UserID) repair.Path {
-	path := repair.Path{RateBps: cfg.SlowestRate(users), Senders: max(devices, cfg.ChannelInUse().Nodes)}
-	behindRadio := func(u identity.UserID) bool {
-		return slices.ContainsFunc(cfg.Roster.Devices(u), func(d chat.Device) bool { return d.PacketRadio }) && !cfg.UserOverIP(u)
-	}
-	if path.RateBps == 0 && !cfg.BesidePacketRadio() && slices.ContainsFunc(users, behindRadio) {
-		path.RateBps = assumedRadioBps
-	}
-	return path
+	path := cfg.PathToUsers(users...)
+	return repair.Path{RateBps: path.RateBps, Senders: max(devices, path.Channel.Nodes)}
 }

@@ -11,8 +11,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Nobody knows the path of a bundle beforehand. A packet radio may be on it if this node has
-// one, or a reader's: each device says so in the list that it publishes with its prekeys.
+// The form of a bundle and the lifetime of a key outlast the path that is known when they are
+// chosen. A packet radio may come to be on it if this node has one, or a reader's: each device says
+// so in the list that it publishes with its prekeys.
 
 // FollowRadio tells the network when this node gets or loses its packet radios.
 func (ep *Epochs) FollowRadio(ctx context.Context) {

@@ -162,7 +162,7 @@ func (ep *Epochs) membersOf(to []envelope.Recipient) []envelope.Member {
 
 // servingEpoch returns an epoch in which a message to the members can be sent, if there is one.
 func (ep *Epochs) servingEpoch(c identity.Conversation, members []envelope.Member, others []identity.UserID, mayReuseEarlier bool) (envelope.EpochID, bool) {
-	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.usesReplyKeys() && ep.Ring.Outdone(id)) {
+	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.Ring.Outdone(id) && ep.usesReplyKeys(id)) {
 		info, _ := ep.Ring.Info(id)
 		return id, !ep.chainTooLong(info)
 	}

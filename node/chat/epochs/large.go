@@ -30,8 +30,11 @@ const (
 
 // needsLargeEpoch reports whether a new epoch for these recipients is to be a large-group epoch.
 func (ep *Epochs) needsLargeEpoch(c identity.Conversation, to []envelope.Recipient) bool {
-	byRadio := func(r envelope.Recipient) bool { return ep.behindRadio(r.User, r.Device) }
-	if c.Kind != chat.KindRoom || len(to) < thinRoom || len(to) < smallRoom && !ep.Cfg.OnThinChannel() && !slices.ContainsFunc(to, byRadio) {
+	if c.Kind != chat.KindRoom || len(to) < thinRoom {
+		return false
+	}
+	// An epoch outlasts the path, so it suits a packet radio that its members may need later.
+	if members := ep.membersOf(to); len(to) < smallRoom && !ep.ByRadio(members) && !ep.PathAmong(members...).Scarce() {
 		return false
 	}
 	return len(to) >= plainRoom || !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !ep.supportsLargeEpochs(r.User) })

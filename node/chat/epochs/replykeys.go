@@ -34,9 +34,11 @@ const (
 	OffersForMessage = 1
 )
 
-// usesReplyKeys reports whether reply keys are enabled and the links can afford them. A key and
-// the epoch that follows take 3 kB.
-func (ep *Epochs) usesReplyKeys() bool { return ep.Cfg.ReplyKeys && !ep.Cfg.OnThinChannel() }
+// usesReplyKeys reports whether reply keys are enabled and the path of an epoch can afford them. A
+// key and the epoch that follows take 3 kB.
+func (ep *Epochs) usesReplyKeys(e envelope.EpochID) bool {
+	return ep.Cfg.ReplyKeys && !ep.PathIn(e).Slow()
+}
 
 // An offerCount counts the reply keys sent to one device within a day.
 type offerCount struct {
@@ -47,12 +49,15 @@ type offerCount struct {
 // Offer schedules a reply key for a device that has sent in epoch e. The key goes out once
 // transaction t is durable. The last argument is the daily limit for that device.
 func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, dailyLimit int) {
-	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) || rk.epochs.EpochByRadio(e) {
+	if rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) {
 		return
 	}
 	if rk.epochs.OfEpoch(e).Kind == chat.KindRoom {
 		// No reply keys are offered in a room. Each key would travel to all members, and the
 		// keys would help only if no member is offline.
+		return
+	}
+	if !rk.epochs.usesReplyKeys(e) {
 		return
 	}
 	t.Finally(func(ctx context.Context) {
@@ -102,7 +107,7 @@ func (rk *ReplyKeys) Take(t *history.Tx, m *envelope.Opened) error {
 	}
 	rk.epochs.Ring.TakeReplies(m.Device, keys)
 	c := rk.epochs.OfEpoch(m.Epoch)
-	if !rk.epochs.usesReplyKeys() || c.IsZero() {
+	if c.IsZero() || !rk.epochs.usesReplyKeys(m.Epoch) {
 		return nil
 	}
 	t.Finally(func(ctx context.Context) {

@@ -11,17 +11,18 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
-	"outrider/node/chat/internal/chat"
 )
 
 // rideTime is how long the news that a client has fetched a message waits for a receipt to
 // travel in. A read receipt within that time replaces it.
-func rideTime(cfg *chat.Config, p bundle.Precedence) time.Duration {
-	if p >= bundle.Immediate || !cfg.OnThinChannel() {
+func rideTime(ep *epochs.Epochs, e envelope.EpochID, p bundle.Precedence) time.Duration {
+	if p >= bundle.Immediate || !ep.PathIn(e).Scarce() {
 		return 0
 	}
-	return 2 * time.Minute
+	return maxRide
 }
+
+const maxRide = 2 * time.Minute
 
 // fetchedRanges bounds what receipts repeat of one author's messages, which may never be read.
 const fetchedRanges = 64
@@ -43,7 +44,7 @@ func (rc *Receipts) ConfirmFetched(t *history.Tx, r *history.Record) {
 	rc.changeIndex(t, history.RecFetched, r, func(ranges []envelope.Range, n uint32) []envelope.Range {
 		return epochs.AddIndex(ranges[max(0, len(ranges)+1-fetchedRanges):], n)
 	})
-	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.Cfg, r.Prec), radioWait(rc.epochs, at, r.Prec, 0)))
+	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.epochs, e, r.Prec), radioWait(rc.epochs, at, r.Prec, 0)))
 }
 
 // A ride is what waits to travel with the next receipt of an epoch.

@@ -21,11 +21,13 @@ const minRadioPatience = 3 * time.Minute
 // answer at once. The time that the author has waited already, age, counts towards it.
 func radioWait(ep *epochs.Epochs, at envelope.Ref, p bundle.Precedence, age time.Duration) time.Duration {
 	info, _ := ep.Ring.Info(at.Epoch)
-	if p >= bundle.Immediate || !ep.ByRadio(info.Members) || ep.Cfg.BesidePacketRadio() {
+	if p >= bundle.Immediate || !ep.PathAmong(info.Members...).Packet {
 		return 0
 	}
-	if int(at.Slot) < len(info.Members) && ep.Cfg.UserOverIP(info.Members[at.Slot].User) {
-		return 0
+	if int(at.Slot) < len(info.Members) {
+		if author := ep.PathAmong(info.Members[at.Slot]); author.Known && !author.Packet {
+			return 0
+		}
 	}
 	patience := max(RadioPatience-max(age, 0), minRadioPatience)
 	return patience - rand.N(patience/3)

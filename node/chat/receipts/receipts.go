@@ -66,7 +66,9 @@ func (rc *Receipts) Confirm(t *history.Tx, n Note) {
 	if envelope.IsLive(n.At.Index) {
 		return
 	}
-	rc.urgent = rc.urgent || n.Prec >= bundle.Immediate
+	if n.Prec >= bundle.Immediate {
+		rc.urgent[rc.epochs.OfEpoch(n.At.Epoch)] = true
+	}
 	if !rc.tallies.note(t, n) {
 		rc.owe(t, n.At.Epoch, oweReceipt)
 	}
@@ -168,6 +170,9 @@ func (rc *Receipts) sendReceipts(ctx context.Context) {
 	for e, what := range rc.owed {
 		if rc.hist.Closed() {
 			return
+		}
+		if !rc.selection.hasEpoch(e) {
+			continue
 		}
 		if err := rc.sendReceiptsIn(ctx, e, what); err != nil {
 			rc.owedAt = rc.Cfg.Clock.Elapsed() + time.Minute
@@ -377,8 +382,10 @@ type Receipts struct {
 
 	owed   map[envelope.EpochID]owing
 	owedAt time.Duration // when they are sent, by Elapsed
-	urgent bool          // the delivery of an urgent message is among what is owed
 	cost   cost          // since Spent
+
+	urgent    map[identity.Conversation]bool // where the delivery of an urgent message is among what is owed
+	selection selection
 
 	rides    map[envelope.EpochID]ride
 	activity *activity
@@ -396,6 +403,7 @@ func New(own history.Owner, below epochs.Parts) *Receipts {
 		taken: map[bundle.ID][]int{}, tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
 	}
 	rc.rides, rc.activity = map[envelope.EpochID]ride{}, &activity{Owner: own}
+	rc.urgent = map[identity.Conversation]bool{}
 	rc.tallies.cost, rc.tallies.activity = &rc.cost, rc.activity
 	return rc
 }

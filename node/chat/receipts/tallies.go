@@ -85,7 +85,7 @@ type Note struct {
 func (ts *tallies) usedIn(info envelope.EpochInfo) bool {
 	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.TypeTally)) }
 	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() &&
-		(ts.Cfg.OnThinChannel() || ts.below.Epochs.ByRadio(info.Members)) && !slices.ContainsFunc(info.Members, old)
+		(ts.below.Epochs.ByRadio(info.Members) || ts.below.Epochs.PathAmong(info.Members...).Scarce()) && !slices.ContainsFunc(info.Members, old)
 }
 
 // note adds a confirmation to the room's pending tally, within t. It returns false if the
@@ -102,13 +102,13 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	if wait < RadioPatience {
 		wait = max(wait, radioWait(ts.below.Epochs, n.At, n.Prec, n.Age))
 	}
-	if n.Kind == content.KindFetched {
-		wait = max(wait, rideTime(ts.Cfg, n.Prec))
+	if n.Kind == content.KindFetched && wait < maxRide {
+		wait = max(wait, rideTime(ts.below.Epochs, n.At.Epoch, n.Prec))
 	}
 	least := ts.Cfg.ReceiptDelay
 	// On a slow ("thin") channel, an urgent message is confirmed without the minimum delay. The
 	// author's node waits for this receipt, and the channel's pacing batches receipts anyway.
-	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() {
+	if n.Prec >= bundle.Immediate && ts.below.Epochs.PathAmong(info.Members...).Scarce() {
 		least = 0
 	}
 	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })

@@ -49,7 +49,7 @@ func SendTallies(ctx context.Context, users []User) {
 	for _, user := range users {
 		user(func(rc *Receipts) {
 			for c, due := range rc.tallies.due {
-				if rc.Cfg.Clock.Elapsed() >= due && rc.board.MayWrite() == nil {
+				if rc.Cfg.Clock.Elapsed() >= due && rc.selection.hasRoom(c) && rc.board.MayWrite() == nil {
 					rooms[c] = true
 				}
 			}

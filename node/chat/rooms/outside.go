@@ -122,7 +122,7 @@ const maxCrossingAge = time.Hour
 func (rs *Rooms) crossedNotice(m *envelope.Opened, exit heldOp) bool {
 	age := max(0, rs.NowMS()-int64(min(m.Inner.Written(), 1<<62))) / 1000
 	age = min(age, int64(maxCrossingAge/time.Second))
-	return rs.Cfg.OnThinChannel() && rs.Elapsed()-age-exit.learnt < int64(firstAskDelay/time.Second)
+	return rs.Elapsed()-age-exit.learnt < int64(firstAskDelay/time.Second) && rs.Cfg.PathToUsers(m.User).Scarce()
 }
 
 // remindOutsider calls remind for a message that a former member sent in the room. Such a

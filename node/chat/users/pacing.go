@@ -25,30 +25,39 @@ func sendReceipts(ctx context.Context, sessions []*Session) {
 	receipts.SendTallies(ctx, users)
 }
 
-// paceReceipts sends the receipts that are due if the channel has room for them.
+// paceReceipts sends the receipts that are due, on each channel that has room for them.
 func (s *Service) paceReceipts(ctx context.Context) {
 	sessions := s.unlocked()
-	now := s.cfg.Clock.Elapsed()
-	channel := s.cfg.ChannelInUse()
-	devices, urgent := 0, false
+	due := map[string]receipts.Batch{}
 	for _, u := range sessions {
 		u.withReceipts(func(rc *receipts.Receipts) {
-			n, hurry := rc.Due()
-			devices, urgent = max(devices, n), urgent || hurry
+			for channel, b := range rc.DueBatches() {
+				due[channel] = due[channel].Join(b)
+			}
 		})
 	}
-	if devices == 0 || !s.receipts.Ready(now, channel, devices, urgent) {
-		return
+	now := s.cfg.Clock.Elapsed()
+	for _, b := range due {
+		if s.ledger.ReceiptsReady(now, b.Channel, b.Devices, b.Urgent) {
+			bundles, bytes := sendBatch(ctx, sessions, b.Channel.Name)
+			s.ledger.ReceiptsSent(now, b.Channel, b.Devices, bundles, bytes)
+		}
+	}
+}
+
+// sendBatch sends what is due on one channel, and returns the bundles and their bytes of payload.
+func sendBatch(ctx context.Context, sessions []*Session, channel string) (bundles, bytes int) {
+	for _, u := range sessions {
+		u.withReceipts(func(rc *receipts.Receipts) { rc.Select(channel) })
 	}
 	sendReceipts(ctx, sessions)
-	bundles, bytes := 0, 0
 	for _, u := range sessions {
 		u.withReceipts(func(rc *receipts.Receipts) {
 			n, size := rc.Spent()
 			bundles, bytes = bundles+n, bytes+size
 		})
 	}
-	s.receipts.Sent(now, channel, devices, bundles, bytes)
+	return bundles, bytes
 }
 
 // lastReceiptsWithin bounds how long receipts delay the locking of a user.
@@ -57,8 +66,11 @@ const lastReceiptsWithin = time.Second
 // lastReceipts sends what waits only for airtime. It would otherwise wait for the next login.
 func (s *Service) lastReceipts(u *Session) {
 	gathered := false
-	u.withReceipts(func(rc *receipts.Receipts) { gathered = rc.EndRadioWaits() })
-	if gathered || s.cfg.OnThinChannel() {
+	u.withReceipts(func(rc *receipts.Receipts) {
+		gathered = rc.EndRadioWaits()
+		rc.Spent() // a round that is under way must not limit this one to its channel
+	})
+	if gathered || s.cfg.UnknownPath().Scarce() {
 		ctx, done := context.WithTimeout(context.Background(), lastReceiptsWithin)
 		defer done()
 		sendReceipts(ctx, []*Session{u})

@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
+	"outrider/node/internal/base/paths"
 )
 
 // reportBytes is about the size of a report for one device.
@@ -33,6 +34,7 @@ func needsLogin(why string) error {
 type Reports struct {
 	cfg     *chat.Config
 	guard   Guard
+	ledger  *paths.Ledger
 	tagKeys func() [][32]byte
 
 	mu       sync.Mutex
@@ -47,18 +49,25 @@ type reportTrack struct {
 
 // NewReports returns the sender of reports. A node needs one.
 func NewReports(s *Service) *Reports {
-	return &Reports{cfg: &s.cfg, guard: s.guard, tagKeys: s.tagKeys, previous: map[reportTrack][]bundle.PurgeRecord{}}
+	return &Reports{cfg: &s.cfg, guard: s.guard, ledger: s.ledger, tagKeys: s.tagKeys, previous: map[reportTrack][]bundle.PurgeRecord{}}
 }
 
-// Interval is the least time between two positions. It keeps a report for every user within this
-// node's share of a quarter of the airtime.
+// minReportInterval separates a tracker's positions on any path.
+const minReportInterval = time.Minute
+
+// Interval is the least time between two positions that suits every tracker.
 func (rs *Reports) Interval() time.Duration {
-	c := rs.cfg.Channel()
-	if c.RateBps == 0 {
-		return time.Minute
-	}
-	bits := 8 * reportBytes * uint64(len(rs.cfg.Roster.Users()))
-	return max(time.Minute, time.Duration(bits*4*uint64(max(c.Nodes, 1))/c.RateBps)*time.Second)
+	return rs.interval(func(t paths.Track) bool { return t.LoggedOut })
+}
+
+// IntervalOf is Interval for the trackers of one user.
+func (rs *Reports) IntervalOf(user identity.UserID) time.Duration {
+	return rs.interval(func(t paths.Track) bool { return t.LoggedOut && t.User == user })
+}
+
+func (rs *Reports) interval(match func(paths.Track) bool) time.Duration {
+	toEverybody := reportBytes * len(rs.cfg.Roster.Users())
+	return max(minReportInterval, rs.ledger.PositionInterval(rs.cfg.Clock.Elapsed(), match, toEverybody))
 }
 
 // Send sends a live position or, if alarm is not 0, the emergency with that number, for which l may
@@ -159,6 +168,10 @@ func (rs *Reports) sendPosition(ctx context.Context, from envelope.Reporter, tra
 		_ = rs.cfg.Agent.Purge(ctx, record) // otherwise it expires
 	}
 	rs.previous[track] = sent
+	archives, _ := rs.devices(rs.archiveUsers()...)
+	devices = append(devices, archives...)
+	series := paths.Track{User: track.user, To: track.in, LoggedOut: true}
+	rs.ledger.PositionSent(rs.cfg.Clock.Elapsed(), series, rs.cfg.ReadersAt(devices), reportBytes*len(devices))
 	return nil
 }
 

@@ -20,7 +20,7 @@ import (
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
-	"outrider/node/chat/users/internal/airtime"
+	"outrider/node/internal/base/paths"
 )
 
 // A sender turns drafts into messages.
@@ -35,7 +35,7 @@ type sender struct {
 	lifetimes *delivery.Lifetimes
 	outbox    *delivery.Outbox
 	pins      *delivery.Pins
-	positions *airtime.Positions
+	ledger    *paths.Ledger
 	views     *views
 	fallback  *fallback
 }
@@ -65,11 +65,6 @@ func (sn *sender) postLocked(ctx context.Context, a delivery.Address, by deliver
 		sn.fallback.tellOldOfDefault(context.WithoutCancel(ctx), r)
 	}
 	return m, nil
-}
-
-// countAirtime notes that a live position was sent, for PositionInterval.
-func (sn *sender) countAirtime(r *history.Record) {
-	sn.positions.Sent(sn.Cfg.Clock.Elapsed(), airtime.Track{User: sn.User, To: r.To(), Number: string(r.Track())})
 }
 
 // Send sends a text. When it returns, the message is durable.
@@ -269,12 +264,6 @@ func (sn *sender) withCallAddress(body []byte) []byte {
 		return with
 	}
 	return body
-}
-
-// PositionInterval is the least time that the radio channel allows between two live positions
-// of one track; 0 without a thin channel. Whoever sends them periodically keeps to it.
-func (sn *sender) PositionInterval() time.Duration {
-	return sn.positions.Interval(sn.Cfg.Channel())
 }
 
 // fillText makes a new row the text of a draft.

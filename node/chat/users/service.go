@@ -19,7 +19,7 @@ import (
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/internal/standing"
 	"outrider/node/chat/search"
-	"outrider/node/chat/users/internal/airtime"
+	"outrider/node/internal/base/paths"
 	"outrider/offline/typed"
 )
 
@@ -37,8 +37,7 @@ type Service struct {
 	jobs    *delivery.Jobs
 	words   search.Budget
 
-	receipts  airtime.Receipts // Run's alone
-	positions airtime.Positions
+	ledger    *paths.Ledger
 	archivers archivers
 	banner    *banner
 
@@ -71,9 +70,6 @@ func NewGuarded(cfg chat.Config, guard Guard) *Service {
 	if cfg.Policies == nil {
 		cfg.Policies = everything{}
 	}
-	if cfg.Channel == nil {
-		cfg.Channel = func() chat.Channel { return chat.Channel{} }
-	}
 	if cfg.ReceiptDelay <= 0 {
 		cfg.ReceiptDelay = 2 * time.Second
 	}
@@ -85,6 +81,7 @@ func NewGuarded(cfg chat.Config, guard Guard) *Service {
 		archivers: archivers{by: map[identity.UserID]archiver{}},
 		opened:    make(chan struct{}, 1),
 	}
+	s.ledger = paths.NewLedger(s.cfg.PathFinder())
 	s.banner = &banner{cfg: &s.cfg}
 	s.watched, s.formers = epochs.NewWatched(&s.cfg), standing.NewTable(&s.cfg)
 	return s

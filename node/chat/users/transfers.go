@@ -218,7 +218,7 @@ func (vw *views) transfer(ctx context.Context, scheduler chat.Helm, r *history.R
 		t.Facts = append(t.Facts, toldWith("file_stalled", args{"age_s": int64(t.Stalled / time.Second)}))
 	case t.Left > 0 && len(t.Holding) == 0 && t.Rule.Way != steer.OnlyByStick:
 		code := "file_due_unknown"
-		if vw.onChannel() && t.Rule.Way.Takes(steer.Radio) {
+		if vw.onChannel(r) && t.Rule.Way.Takes(steer.Radio) {
 			code = "file_relayed"
 		}
 		t.Facts = append(t.Facts, told(code))

@@ -59,7 +59,6 @@ func (s *Service) upkeep(ctx context.Context) time.Duration {
 		u.tick(ctx)
 	}
 	s.paceReceipts(ctx)
-	next := s.positions.Measure(s.cfg.Clock.Elapsed(), s.cfg.Channel())
 	s.banner.refresh()
 	s.flush(ctx)
 
@@ -67,7 +66,7 @@ func (s *Service) upkeep(ctx context.Context) time.Duration {
 	if s.watched.Unflushed() {
 		return 0
 	}
-	next = min(next, s.formers.Deadline())
+	next := s.formers.Deadline()
 	for _, u := range s.unlocked() {
 		next = min(next, u.deadline())
 	}

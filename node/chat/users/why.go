@@ -40,8 +40,9 @@ func (tl *timeline) Why(ctx context.Context, id chat.MessageID) (chat.Why, error
 		fact(&w, "unsigned", nil)
 	}
 	if underWay(w, r) {
-		channelFacts(&w, tl.Cfg.Channel())
-		tl.views.slowestHopFacts(&w, r)
+		path := tl.views.pathOf(r)
+		channelFacts(&w, path.Channel)
+		tl.views.slowestHopFacts(&w, r, path.Bridged)
 		tl.views.gatewayFacts(&w)
 		silenceFact(&w, tl.Cfg.Agent.Contacts().Silence)
 	}
@@ -135,7 +136,7 @@ func (vw *views) tallyFact(w *chat.Why, r *history.Record) {
 	if r.Sealed == nil || r.Live() || r.Prec >= bundle.Immediate || w.Message.State != chat.StateDelivered && !slices.Contains(goesOn, w.Message.State) {
 		return
 	}
-	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); vw.epochs.ByRadio(info.Members) && !vw.Cfg.BesidePacketRadio() {
+	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); vw.epochs.PathAmong(info.Members...).Packet {
 		fact(w, "radio_receipts", args{"left_s": int64(max(receipts.RadioPatience, receipts.Patience(len(info.Members))) / time.Second)})
 	} else if info.Large {
 		fact(w, "tallied", args{"left_s": int64(receipts.Patience(len(info.Members)) / time.Second)})
@@ -191,13 +192,13 @@ func (vw *views) carrierFacts(ctx context.Context, w *chat.Why, r *history.Recor
 	}
 	if ex.Straight {
 		fact(w, "straight", nil)
-	} else if len(carriers) > 0 && !vw.onChannel() { // there all carry everything
+	} else if len(carriers) > 0 && !vw.onChannel(r) { // there all carry everything
 		fact(w, "spread", nil)
 	}
 	switch {
 	case ex.Purged:
 		fact(w, "acknowledged", nil)
-	case ex.Held && ex.Note.Code == "neighbours_had" && vw.onChannel(): // not all confirm a broadcast
+	case ex.Held && ex.Note.Code == "neighbours_had" && vw.onChannel(r): // not all confirm a broadcast
 		fact(w, "channel_sent", nil)
 	case ex.Held && ex.Note.Code != "":
 		if ex.Note.Args["node"] != nil && ex.Peer != (identity.NodeID{}) {

@@ -8,9 +8,8 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/say"
+	"outrider/node/internal/base/paths"
 )
-
-func (vw *views) onChannel() bool { return vw.Cfg.Channel().Nodes > 1 }
 
 // underWay reports whether a message, or its file, has yet to reach somebody.
 func underWay(w chat.Why, r *history.Record) bool {
@@ -18,7 +17,7 @@ func underWay(w chat.Why, r *history.Record) bool {
 	return w.Next.Code != "" || sentHere(r) && slices.Contains([]chat.State{chat.StateDelivered, chat.StateRead}, m.State) && m.Delivered < m.Devices
 }
 
-// channelFacts adds the state of the radio channel, if the node shares one.
+// channelFacts adds the state of the radio channel, if the message enters one.
 func channelFacts(w *chat.Why, c chat.Channel) {
 	if c.Nodes < 2 {
 		return
@@ -41,17 +40,13 @@ func channelFacts(w *chat.Why, c chat.Channel) {
 
 // slowestHopFacts names the slowest radio on the way to readers who are behind a bridge, and the
 // airtime that a file needs there.
-func (vw *views) slowestHopFacts(w *chat.Why, r *history.Record) {
-	if vw.Cfg.SlowestHop == nil || r.Sealed == nil || !sentHere(r) {
+func (vw *views) slowestHopFacts(w *chat.Why, r *history.Record, hop paths.Hop) {
+	if hop.RateBps == 0 || r.Sealed == nil || !sentHere(r) {
 		return
 	}
-	at, rate := vw.Cfg.SlowestHop(vw.epochs.Readers(r.Sealed.Epoch))
-	if rate == 0 {
-		return
-	}
-	fact(w, "slowest_hop", args{"kbps": kbps(rate), "node": vw.Cfg.Roster.NodeName(at)})
+	fact(w, "slowest_hop", args{"kbps": kbps(hop.RateBps), "node": vw.Cfg.Roster.NodeName(hop.At)})
 	if f := w.Message.File; f != nil {
-		fact(w, "slowest_hop_file", args{"left_s": int64(max(cmp.Or(f.Changes, f.Total)*8/rate, 1))})
+		fact(w, "slowest_hop_file", args{"left_s": int64(max(cmp.Or(f.Changes, f.Total)*8/hop.RateBps, 1))})
 	}
 }
 

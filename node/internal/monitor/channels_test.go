@@ -9,7 +9,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/internal/base/paths/observe"
 	"outrider/node/reach"
 )
 
@@ -26,7 +26,7 @@ func TestAFileInSpareAirtimeIsNoOverload(t *testing.T) {
 		"stalled, but idle":      {5, 0, time.Hour, time.Hour, false},
 	} {
 		s := mesh.ChannelStatus{LoadPercent: c.load, LoadByKind: map[string]int{"files": c.files}, BacklogAge: c.backlog, MessageAge: c.message}
-		if got := overloaded(s); got != c.want {
+		if got := observe.Overloaded(s); got != c.want {
 			t.Errorf("%s: overloaded is %v", name, got)
 		}
 	}
@@ -46,17 +46,6 @@ func TestOnlyThinInterfacesAreChannels(t *testing.T) {
 	}
 	if c := got[1]; c.RateText() != "9.6 kb/s" || c.LoadText() != "idle" {
 		t.Errorf("sparse: %+v", c)
-	}
-}
-
-func TestChatGoesByTheThinnestChannelInUse(t *testing.T) {
-	got := Thinnest([]mesh.ChannelStatus{
-		{RateBps: 1200},
-		{RateBps: 9600, Neighbours: make([]identity.NodeID, 1)},
-		{RateBps: 64_000, Neighbours: make([]identity.NodeID, 29), Airtime: map[string]time.Duration{"urgent": 1, "messages": 2, "files": 4}},
-	})
-	if want := (chat.Channel{RateBps: 64_000, Nodes: 30, Mail: 3}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -107,28 +96,6 @@ func TestAChannelThatIsUnfitForSpeechIsNamed(t *testing.T) {
 	} {
 		if got := channelViews([]reach.Interface{{Mode: "broadcast"}}, []mesh.ChannelStatus{c.status})[0].UnfitForSpeech; got != c.want {
 			t.Errorf("unfit for speech = %t for %+v, want %t", got, c.status, c.want)
-		}
-	}
-}
-
-func TestWhoNeedsThePacketRadio(t *testing.T) {
-	a, b := identity.NodeID{1}, identity.NodeID{2}
-	linked := []mesh.Neighbour{{Peer: a, Rx: 1}, {Peer: b}}
-	radio := func(ids ...identity.NodeID) mesh.ChannelStatus {
-		return mesh.ChannelStatus{Packet: true, Neighbours: ids}
-	}
-	for name, c := range map[string]struct {
-		neighbours []mesh.Neighbour
-		channels   []mesh.ChannelStatus
-		want       bool
-	}{
-		"alone":                    {nil, []mesh.ChannelStatus{radio()}, false},
-		"all have links":           {linked, []mesh.ChannelStatus{radio(a)}, true},
-		"one has only the radio":   {linked, []mesh.ChannelStatus{radio(a, b)}, false},
-		"that one has an IP radio": {linked, []mesh.ChannelStatus{radio(a, b), {Neighbours: []identity.NodeID{b}}}, true},
-	} {
-		if got := AllOverIP(c.neighbours, c.channels); got != c.want {
-			t.Errorf("%s: AllOverIP is %v", name, got)
 		}
 	}
 }

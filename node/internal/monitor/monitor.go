@@ -21,6 +21,7 @@ import (
 	"outrider/node/figures"
 	"outrider/node/home"
 	"outrider/node/internal/admin/status"
+	"outrider/node/internal/base/paths"
 	"outrider/node/internal/transport/nettime"
 	"outrider/node/reach"
 	"outrider/node/rules"
@@ -58,6 +59,7 @@ func (p *Process) about() status.Status {
 
 // A Member reads the components of a member. It implements status.Node.
 type Member struct {
+	Paths        *paths.Service
 	*reach.Reach // peers, links and contacts
 
 	Process  *Process
@@ -154,6 +156,7 @@ func (n *Member) Figures() figures.Member {
 			n.coreHealth(h)
 			n.clockHealth(&h.Clock)
 			h.Channels, h.Radios, h.Silences = n.radioChannels(), n.Radios(), n.Silences()
+			h.SlowContacts = n.Paths.Nearest().Slow()
 			tak := n.Bridge.Current().Stats()
 			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.Bridge.Current().Losses()
 			h.TAKFeeds = n.Bridge.Current().Feeds()

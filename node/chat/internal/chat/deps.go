@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
 	"outrider/node/chat/say"
+	"outrider/node/internal/base/paths"
 )
 
 // An Agent is what chat needs of the bundle agent.
@@ -414,7 +415,11 @@ type Config struct {
 
 	// ReceiptDelay is how long receipts are gathered; default 2 s.
 	ReceiptDelay time.Duration
-	// Channel returns the node's radio channel as it is now. It must not block; nil: there is none.
+	// Paths finds the paths to readers. If it is nil, they are derived from Channel, SlowestHop,
+	// PacketRadio, OverIP, AllOverIP and NodeOverIP. Otherwise only PacketRadio is used of these.
+	Paths paths.Finder
+	// Channel returns the radio channel that leaves the least to each node, as it is now. It must
+	// not block; nil: there is none.
 	Channel func() Channel
 	// SlowestHop returns the slowest radio channel on the paths to some nodes that lead over a bridge:
 	// a node on that channel, and its rate. The rate is 0 if no such path is known. It may be nil.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
@@ -111,7 +112,7 @@ func TestUrgentQueriesDoNotHoldUpOthers(t *testing.T) {
 	if sent != 10 {
 		t.Errorf("%d urgent queries at once, want two bursts of 5", sent)
 	}
-	if got, want := b.Wait(0, p, false), p.round(exchangeBytes, queryShare); got != want {
+	if got, want := b.Wait(0, p, false), p.round(exchangeBytes, airtime.RepairQueries); got != want {
 		t.Errorf("a routine query waits %v, want %v", got, want)
 	}
 }

@@ -3,6 +3,7 @@ package repair
 import (
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/node/internal/base/backoff"
 )
 
@@ -16,9 +17,8 @@ const (
 	routineRounds       = 4
 	urgentRoundsDivisor = 3
 	overdraftRounds     = 2
-	// receiptBytes and receiptShare are those with which package airtime paces receipts.
+	// receiptBytes is the size with which the ledger of package paths paces receipts.
 	receiptBytes = 450
-	receiptShare = 0.03
 
 	// minGrace is how long a reader on a fast path waits for a key that a query has overtaken. A
 	// slow path adds the airtime of wrapBytes.
@@ -31,15 +31,10 @@ const (
 
 	// exchangeBytes is the airtime of a short query, its answer and their two purges.
 	exchangeBytes = 800
-	// queryShare is the part of a slow path that all queries together may take while they find nothing.
-	queryShare = 0.002
-	// pageBytes is a full page of a recheck with its answer. Pages may take pageShare of a slow path.
+	// pageBytes is a full page of a recheck with its answer.
 	pageBytes = 6000
-	pageShare = 0.25
-	// A notice with its purge has noticeBytes, and entryBytes for each message. All notices together
-	// may take noticeShare of a slow path.
+	// A notice with its purge has noticeBytes, and entryBytes for each message.
 	noticeBytes, entryBytes = 400, 14
-	noticeShare             = 0.001
 	// minInterval is the time in which a device earns one query on a fast path.
 	minInterval = 5 * time.Second
 	// A device saves up as many queries as take burstAirtime, within these bounds.
@@ -71,13 +66,13 @@ func (p Path) Airtime(bytes uint64) time.Duration {
 }
 
 // round returns the time in which every sender can send some bytes within a share of the path.
-func (p Path) round(bytes uint64, share float64) time.Duration {
-	return time.Duration(float64(p.Airtime(bytes)) * float64(p.Senders) / share)
+func (p Path) round(bytes uint64, percent float64) time.Duration {
+	return time.Duration(float64(p.Airtime(bytes)) * float64(p.Senders) * 100 / percent)
 }
 
 // Patience returns how long an author waits for a receipt before it sends a query.
 func (p Path) Patience(urgent bool) time.Duration {
-	round := p.round(receiptBytes, receiptShare)
+	round := p.round(receiptBytes, airtime.Receipts)
 	if urgent {
 		return MinPatience + round/urgentRoundsDivisor
 	}
@@ -86,7 +81,9 @@ func (p Path) Patience(urgent bool) time.Duration {
 
 // Overdraft returns how much longer an urgent receipt may take on a packet radio if its sender has
 // confirmed other mail within that time, and so has overdrawn its share already.
-func (p Path) Overdraft() time.Duration { return p.round(receiptBytes, receiptShare) * overdraftRounds }
+func (p Path) Overdraft() time.Duration {
+	return p.round(receiptBytes, airtime.Receipts) * overdraftRounds
+}
 
 // Grace returns how long a reader waits before it reports that it lacks a message.
 func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
@@ -96,14 +93,14 @@ func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
 func (p Path) Backlog(age time.Duration) time.Duration { return min(age, p.Airtime(backlogBytes)) }
 
 // PagePause returns the pause between two pages of a recheck, which all authors make at once.
-func (p Path) PagePause() time.Duration { return p.round(pageBytes, pageShare) }
+func (p Path) PagePause() time.Duration { return p.round(pageBytes, airtime.RepairPages) }
 
 // NoticePause returns how long a device saves up the airtime for a notice about some messages.
 func (p Path) NoticePause(entries int) time.Duration {
-	return p.round(uint64(noticeBytes+entries*entryBytes), noticeShare)
+	return p.round(uint64(noticeBytes+entries*entryBytes), airtime.RepairNotices)
 }
 
-// A Budget is the token bucket that keeps one device's queries within queryShare, and urgent ones
+// A Budget is the token bucket that keeps one device's queries within airtime.RepairQueries, and urgent ones
 // within as much again. The zero value is full. It is not safe for concurrent use.
 type Budget struct {
 	spent   float64       // queries that are not earned back
@@ -116,7 +113,7 @@ type Budget struct {
 // Wait returns how long a query has to wait for airtime. Queries for urgent messages have a reserve
 // of the same size, so that neither kind waits for more than one query to be earned.
 func (b *Budget) Wait(now time.Duration, p Path, urgent bool) time.Duration {
-	interval := float64(max(minInterval, p.round(exchangeBytes, queryShare)))
+	interval := float64(max(minInterval, p.round(exchangeBytes, airtime.RepairQueries)))
 	earned := float64(now-b.at) / interval
 	b.reserve = max(0, b.reserve-earned)
 	b.at = now

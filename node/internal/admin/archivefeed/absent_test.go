@@ -15,6 +15,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/internal/base/nodekey"
+	"outrider/node/internal/base/paths"
 )
 
 // An absenceRig is a whole sender, whose agent only records what it is given.
@@ -47,8 +48,7 @@ func owingOneMessage(t *testing.T, knewDevice bool) *absenceRig {
 	d := *r.d
 	d.Agent, d.People, d.MaxLife = r, r, day
 	d.Log = slog.New(slog.DiscardHandler)
-	d.Wake, d.PacketRadio = func() {}, func() bool { return false }
-	d.Channel = func() chat.Channel { return chat.Channel{} }
+	d.Wake, d.Paths = func() {}, paths.New(paths.Config{}, false)
 	d.Hosted = func() ([]identity.UserID, error) { return nil, nil }
 	r.service = New(d)
 	r.ledger = r.service.sender.ledger

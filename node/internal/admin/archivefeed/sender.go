@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/base/paths"
 )
 
 // Limits of a stream. Beyond them its oldest page is given up, and its period stays unproven.
@@ -46,10 +47,10 @@ type sender struct {
 
 // A route describes a device of an archive user that takes lists. It is zero for an absent device.
 type route struct {
-	near        []identity.NodeID // its node, if that is known
-	here        bool
-	packetRadio bool
-	prekeys     []identity.PrekeyBundle
+	near    []identity.NodeID // its node, if that is known
+	here    bool
+	reader  paths.Reader
+	prekeys []identity.PrekeyBundle
 }
 
 func newSender(d *Deps, m *mailbox) *sender {
@@ -177,7 +178,7 @@ func (sn *sender) route(s *stream) (route, bool) {
 	if len(devices[i].Prekeys) == 0 {
 		return route{}, false // another device has some, so this one is lost, or its prekeys are on their way
 	}
-	r := route{packetRadio: devices[i].PacketRadio, prekeys: devices[i].Prekeys}
+	r := route{prekeys: devices[i].Prekeys}
 	for _, p := range r.prekeys {
 		if at := prekey.RestoredAt(p.Number); at > s.restoredAt {
 			s.restoredAt, s.nextList = at, 0 // it may have lost keys, so the next list is not put off
@@ -190,15 +191,19 @@ func (sn *sender) route(s *stream) (route, bool) {
 	if len(devices) == 1 && slices.Contains(hosted, s.user) {
 		r.here, r.near = true, []identity.NodeID{sn.d.Key.Public().NodeID()}
 	}
+	r.reader = paths.Reader{User: s.user, Nodes: r.near, PacketRadio: devices[i].PacketRadio}
+	if stated := devices[i].Node; !stated.IsZero() {
+		r.reader.Nodes = []identity.NodeID{stated}
+	}
 	sn.routes[s.device] = r
 	return r, true
 }
 
 func (sn *sender) pace(r route) pace {
-	switch {
-	case r.packetRadio || sn.d.PacketRadio():
+	switch path := sn.d.Paths.To(r.reader); {
+	case path.PacketPossible:
 		return onPacketRadio
-	case sn.d.Channel().Thin():
+	case path.Slow():
 		return onThinChannel
 	}
 	return onLinks

@@ -19,6 +19,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/base/paths"
 	"outrider/offline/roster"
 )
 
@@ -79,13 +80,12 @@ type Deps struct {
 	MaxLife  time.Duration // of a bundle
 	Log      *slog.Logger
 
-	Hosted      func() ([]identity.UserID, error)
-	Inbox       func(identity.UserID) Inbox // nil while the user is locked
-	NameOf      func(identity.NodeID) string
-	Now         func() time.Time
-	Wake        func() // somebody may now want a link
-	PacketRadio func() bool
-	Channel     func() chat.Channel
+	Hosted func() ([]identity.UserID, error)
+	Inbox  func(identity.UserID) Inbox // nil while the user is locked
+	NameOf func(identity.NodeID) string
+	Now    func() time.Time
+	Wake   func() // somebody may now want a link
+	Paths  paths.Finder
 }
 
 // A Service is both ends: it sends this node's lists, and answers those for the archive users

@@ -33,8 +33,7 @@ type sentAlarm struct {
 }
 
 func newLoggedOut(d Deps) *loggedOut {
-	interval := func(identity.UserID) time.Duration { return d.Reports.Interval() }
-	return &loggedOut{reporter: d.Reporter, reports: d.Reports, trackers: newTrackers(d.Now, interval), alarms: map[identity.UserID]sentAlarm{}}
+	return &loggedOut{reporter: d.Reporter, reports: d.Reports, trackers: newTrackers(d.Now, d.Reports.IntervalOf), alarms: map[identity.UserID]sentAlarm{}}
 }
 
 // send verifies the token again, because a position may have waited.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/identity"
 )
 
@@ -20,8 +21,7 @@ const (
 	turnDelay = 10 * time.Second
 	maxTurns  = 6
 
-	// All announcements together take announceShare per cent of a channel, after announceBurst of each bridge.
-	announceShare    = 1
+	// All announcements together take airtime.Announcements of a channel, after announceBurst of each bridge.
 	announceBurst    = 3
 	announceOverhead = 350 // bytes of signature, bundle, frame and purge
 )
@@ -147,7 +147,7 @@ func pause(nets []Net, bridges int) (d time.Duration) {
 	for _, n := range nets {
 		d = max(d, n.airtime(size))
 	}
-	return d * time.Duration(max(bridges, 1)) * 100 / announceShare
+	return d * time.Duration(max(bridges, 1)) * 100 / airtime.Announcements
 }
 
 // sent notes an announcement that is on disk.

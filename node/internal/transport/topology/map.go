@@ -220,6 +220,21 @@ func (m *Map) Slowest(nodes []identity.NodeID) (at identity.NodeID, rateBps uint
 	return at, rateBps
 }
 
+// Beyond returns the neighbour through which a node is in contact, and whether the way from that
+// neighbour crosses a channel. ok is false for a neighbour, and for a node that may not be reached.
+func (m *Map) Beyond(node identity.NodeID) (neighbour identity.NodeID, byRadio, ok bool) {
+	if !m.Reaches([]identity.NodeID{node}) {
+		return neighbour, false, false
+	}
+	m.path(NameOf(node), func(s step) {
+		if s.from != m.self { // a step without doubt leads from the owner of its view
+			neighbour, ok = s.via.owner, true
+			byRadio = byRadio || s.via.isChannel()
+		}
+	})
+	return neighbour, byRadio, ok
+}
+
 // slowestAirtime is how long a short message takes on the slowest net that is in reach.
 func (m *Map) slowestAirtime() (d time.Duration) {
 	for _, v := range m.views {

@@ -134,6 +134,7 @@ func (t *Tracker) bridging(name string) (b mesh.Bridging) {
 			b.Sole = false
 		}
 	}
+	b.Covered = len(channel.Present) > 0 && !slices.ContainsFunc(channel.Present, func(n Name) bool { return t.places[name][n] == behind })
 	if t.doubtful[name] {
 		b.Doubt = doubtTime + doubtMessages*t.current.slowestAirtime()
 	}

@@ -167,6 +167,7 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	r.Cloned = h.Cloned
 	r.Peers = h.PeersKnown
 	r.Heard = h.LastHeard
+	r.SlowContacts = h.SlowContacts
 	r.Foreign = h.Foreign
 	r.Last = h.ForeignLast
 	for _, l := range h.Links {

@@ -1,18 +1,13 @@
-// Package airtime keeps receipts and live positions within their shares of a slow radio
-// channel. Each node takes an equal part of a share, so nodes need not agree on anything.
-package airtime
+package paths
 
 import (
 	"math/rand/v2"
 	"time"
 
-	"outrider/node/chat/internal/chat"
+	"outrider/mesh/airtime"
 )
 
 const (
-	receiptPercent = 3
-	// urgentPercent is the share for the receipts of FLASH and IMMEDIATE while the channel has room.
-	urgentPercent = 30
 	// receiptOverhead is the bytes of bundle header, frame and repair beside a receipt's payload.
 	receiptOverhead = 250
 	usualReceipt    = 200 // bytes of payload
@@ -27,22 +22,12 @@ const (
 	maxRelays = 3
 )
 
-// cost is the bytes that a bundle is charged. On a radio that takes long to key, that is at least
-// the keying of its frame and of the repairs.
-func cost(c chat.Channel, bytes int) int {
-	return max(bytes, int(c.Keying.Seconds()*float64(c.RateBps)/8*3/2))
-}
-
-// period is how often bytes can be sent within a share of a channel.
-func period(c chat.Channel, bytes, percent int) time.Duration {
-	return time.Duration(float64(bytes) * 8 * 100 / float64(percent) / float64(c.RateBps) * float64(time.Second))
-}
-
-// Receipts decides when a node sends the receipts of all its users. It is for one goroutine.
-type Receipts struct {
+// receiptShares decides when a node sends the receipts of all its users on one channel.
+type receiptShares struct {
 	gathered time.Duration // until when the receipts that are due wait for more; 0: none is due
 	paid     time.Duration // when the airtime of those that were sent is earned
 	sent     time.Duration // when the last were sent
+	asked    time.Duration // when receipts were last due
 
 	prompt     bool          // the receipts that are due use the share of urgent ones
 	urgentPaid time.Duration // as paid, for that share
@@ -50,26 +35,33 @@ type Receipts struct {
 
 // sendersOn estimates how many nodes' receipts cross a channel. Members of a room beyond the nodes
 // in range are taken to be behind relays.
-func sendersOn(c chat.Channel, devices int) int { return max(c.Nodes, min(devices, maxRelays*c.Nodes)) }
+func sendersOn(c Channel, devices int) int { return max(c.Nodes, min(devices, maxRelays*c.Nodes)) }
 
-// urgentPause is the time in which every sender can send some bytes within urgentPercent.
-func urgentPause(c chat.Channel, devices, bytes int) time.Duration {
-	return period(c, cost(c, bytes)*sendersOn(c, devices), urgentPercent)
+// urgentPause is the time in which every sender can send some bytes within airtime.UrgentReceipts.
+func urgentPause(c Channel, devices, bytes int) time.Duration {
+	return period(c, cost(c, bytes)*sendersOn(c, devices), airtime.UrgentReceipts)
 }
 
 // pause is how long a node is silent after some bytes.
-func pause(c chat.Channel, devices, bytes int) time.Duration {
+func pause(c Channel, devices, bytes int) time.Duration {
 	senders := sendersOn(c, devices)
-	return min(period(c, cost(c, bytes)*senders*senders/c.Nodes, receiptPercent), maxPause)
+	return min(period(c, cost(c, bytes)*senders*senders/c.Nodes, airtime.Receipts), maxPause)
 }
 
-// Ready tells whether receipts that are due in a conversation of so many devices go now.
-// Urgent ones have a share of their own, except on a packet radio or an overloaded channel, and may
-// overdraw their share by one receipt.
-func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent bool) bool {
+// ReceiptsReady tells whether receipts that are due on a channel, in a conversation of so many
+// devices, go now. Urgent ones have a share of their own, except on a packet radio or an overloaded
+// channel, and may overdraw their share by one receipt.
+func (l *Ledger) ReceiptsReady(now time.Duration, c Channel, devices int, urgent bool) bool {
 	if !c.Thin() {
 		return true
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := &l.accountOf(now, c).receipts
+	if now-r.asked > maxGather { // what was gathered has left by another path
+		r.gathered = 0
+	}
+	r.asked = now
 	if now >= r.sent+maxPause { // overdrafts and jitter must not add up to a longer silence
 		r.paid = min(r.paid, now)
 	}
@@ -90,14 +82,16 @@ func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent 
 	return now >= max(r.gathered, r.paid-one)
 }
 
-// Sent charges the bundles that went after Ready, with so many bytes of payload in all.
-func (r *Receipts) Sent(now time.Duration, c chat.Channel, devices, bundles, bytes int) {
-	r.gathered = 0
-	r.sent = now
+// ReceiptsSent charges the bundles that went after ReceiptsReady, with so many bytes of payload in all.
+func (l *Ledger) ReceiptsSent(now time.Duration, c Channel, devices, bundles, bytes int) {
 	if !c.Thin() {
-		r.paid = 0
 		return
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := &l.accountOf(now, c).receipts
+	r.gathered = 0
+	r.sent = now
 	bytes += bundles * receiptOverhead
 	d := pause(c, devices, bytes)
 	d = d*3/4 + rand.N(d/2+1)

@@ -1,0 +1,49 @@
+// Package observe turns the mesh agent's measurements into the State of package paths.
+package observe
+
+import (
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/node/internal/base/paths"
+)
+
+// Media describes the agent's links and channels. The core is the neighbour with that ID. A USB drive is no path.
+func Media(neighbours []mesh.Neighbour, channels []mesh.ChannelStatus, core identity.NodeID) (s paths.State) {
+	for _, n := range neighbours {
+		switch {
+		case n.Link == 0 || n.Addr == mesh.StickAddr:
+		case n.Peer == core:
+			s.Core = true
+		case n.OverRadio:
+			s.Links = append(s.Links, paths.Link{Peer: n.Peer, RateBps: max(n.Rate*8, 1)})
+		default:
+			s.Links = append(s.Links, paths.Link{Peer: n.Peer})
+		}
+	}
+	for _, c := range channels {
+		s.Radios = append(s.Radios, paths.Radio{Channel: measured(c), Neighbours: c.Neighbours})
+	}
+	return s
+}
+
+func measured(c mesh.ChannelStatus) paths.Channel {
+	return paths.Channel{
+		Name: c.Name, RateBps: c.RateBps, Nodes: len(c.Neighbours) + 1, Packet: c.Packet, Keying: c.Keying,
+		Mail: c.Airtime["urgent"] + c.Airtime["messages"], Backlog: c.Backlog, BacklogAge: c.BacklogAge, Overloaded: Overloaded(c),
+		Load: c.LoadPercent, Loss: c.LossPercent, MessageLoad: c.LoadByKind["urgent"] + c.LoadByKind["messages"],
+		FileLoad: c.LoadByKind["files"], PositionLoad: c.LoadByKind["positions"], OverheadLoad: c.LoadByKind["overhead"],
+	}
+}
+
+// fullLoad is the load of a full channel, in per cent. Lost frames and the pauses
+// between senders take the rest, and are not counted.
+const fullLoad = 60
+
+// Overloaded reports whether more is offered than a channel carries. Files take
+// whatever airtime is spare, so their load and their backlog alone mean nothing.
+func Overloaded(c mesh.ChannelStatus) bool {
+	return c.LoadPercent >= fullLoad && c.MessageAge >= 30*time.Second ||
+		c.LoadPercent-c.LoadByKind["files"] >= fullLoad && c.BacklogAge >= 2*time.Minute
+}
