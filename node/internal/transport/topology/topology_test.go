@@ -142,6 +142,38 @@ func TestMailTakesOnlyTheNetsToItsReaders(t *testing.T) {
 	}
 }
 
+func TestBeyondNamesTheFirstBridge(t *testing.T) {
+	u := newUnit(6, testNet{0, []int{0, 1}}, testNet{9600, []int{1, 2}}, testNet{0, []int{2, 3}})
+	type route struct {
+		neighbour   identity.NodeID
+		byRadio, ok bool
+	}
+	for _, c := range []struct {
+		from, to int
+		want     route
+	}{
+		{0, 1, route{}},
+		{0, 5, route{}},
+		{0, 3, route{id(1), true, true}},
+		{1, 3, route{id(2), false, true}},
+	} {
+		var got route
+		got.neighbour, got.byRadio, got.ok = u.results[c.from].Map.Beyond(id(c.to))
+		if got != c.want {
+			t.Errorf("from node %d to %d: %+v, want %+v", c.from, c.to, got, c.want)
+		}
+	}
+}
+
+func TestAChannelIsCoveredWhileFasterNetsReachAllOnIt(t *testing.T) {
+	for want, onRadio := range map[bool][]int{true: {0, 1, 2}, false: {0, 1, 2, 3}} {
+		u := newUnit(4, testNet{0, []int{0, 1, 2}}, testNet{9600, onRadio})
+		if got := u.results[0].Channels[channelName(1)].Covered; got != want {
+			t.Errorf("with nodes %v on the radio: covered = %v, want %v", onRadio, got, want)
+		}
+	}
+}
+
 func TestAnAbsentReaderIsWhereItWasHeard(t *testing.T) {
 	u := company()
 	clear(u.doubts)
