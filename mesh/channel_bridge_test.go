@@ -88,6 +88,30 @@ func TestDoubtOrTheEndOfBridgingReleasesMail(t *testing.T) {
 	}
 }
 
+func TestOwnPositionsKeepToTheirShareOfACoveredChannel(t *testing.T) {
+	const positions, size, span = 200, 1000, 30 * time.Second
+	took := map[bool]time.Duration{}
+	for _, covered := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBridged(t, nil)
+			b.bridge.Bridge("", mesh.Bridging{On: true, Covered: covered})
+			for n := range uint64(positions) {
+				unit, _ := makeBundle(t, tagOf(9), n+1, size, bundle.Routine)
+				unit.Header.Flags |= bundle.FlagLive
+				unit, err := bundle.New(unit.Header, unit.Payload, 0)
+				b.must(err)
+				b.must(b.bridge.Submit(t.Context(), unit, mesh.SubmitOptions{}))
+			}
+			time.Sleep(span)
+			took[covered] = b.bridge.Channels()[0].Airtime["positions"]
+		})
+	}
+	const half = span / 2 // the share of a quarter, its burst of 10 s, and repair
+	if took[true] > half || took[false] <= half {
+		t.Errorf("positions took %v of a covered channel and %v of another, want at most and more than %v", took[true], took[false], half)
+	}
+}
+
 func TestASpareFileMovesOnlyForAReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBridged(t, nil)

@@ -117,7 +117,7 @@ func (n *member) newPocket() *pocket.Service {
 		},
 		Interval: func(user identity.UserID) time.Duration {
 			if s, ok := n.chat.Session(user); ok {
-				return s.PositionInterval()
+				return s.DeviceInterval()
 			}
 			return 0
 		},

@@ -152,7 +152,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 		return agentErr
 	})
 	g.Go(func() error { return n.post.Run(ctx, events) })
-	g.Go(func() error { return n.paths.Run(ctx, n.observeContacts) })
+	g.Go(func() error { return n.followPaths(ctx) })
 	g.Go(func() error { return n.chat.Run(ctx) })
 	g.Go(func() error { return n.control.Run(ctx) })
 	g.Go(func() error { return n.bridge.Run(ctx) })

@@ -140,7 +140,7 @@ func (n *member) newGateways() *gateway.Service {
 		Member:  func(id identity.NodeID) bool { _, ok := n.roster.Node(id); return ok },
 		Changed: n.contactsChanged,
 		Local:   func(tag identity.Tag) bool { return n.netTime.StaysInUnit(tag) },
-		OnLinks: n.onLinks, Now: n.clock.Shown, Wake: n.reach.News, Log: n.log,
+		OnLinks: n.onLinks, Remapped: n.paths.Refresh, Now: n.clock.Shown, Wake: n.reach.News, Log: n.log,
 	})
 }
 

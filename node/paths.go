@@ -1,10 +1,14 @@
 package node
 
 import (
+	"context"
+	"slices"
+
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/admin/status"
 	"outrider/node/internal/base/paths"
 	"outrider/node/internal/base/paths/observe"
 	"outrider/node/uplink"
@@ -16,6 +20,16 @@ func (n *member) newPaths() *paths.Service {
 		cfg.ProfileBps = p2p.ProfileOf(class).RateBps
 	}
 	return paths.New(cfg, n.radios.Any())
+}
+
+// followPaths keeps the paths up to date until ctx ends.
+func (n *member) followPaths(ctx context.Context) error {
+	contacts, _ := n.reach.Contacts(ctx) // without them, the node assumes what its radios suggest
+	notByRadio := func(k status.Contact) bool { return k.Class != cla.Radio.String() }
+	if len(contacts) > 0 && !slices.ContainsFunc(contacts, notByRadio) {
+		n.paths.RememberNearest(p2p.ProfileOf(cla.Radio).RateBps)
+	}
+	return n.paths.Run(ctx, n.observeContacts)
 }
 
 // observeContacts returns what the paths are derived from.

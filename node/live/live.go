@@ -157,7 +157,7 @@ func (w *Shares) shareOne(ctx context.Context, s *users.Session, l chat.LiveShar
 	if again && l.Source == chat.LiveEntered {
 		return liveTick // a typed position never changes, so it is sent once
 	}
-	l.Every = max(l.Every, s.PositionIntervalIn(l.In))
+	l.Every = max(l.Every, s.ShareInterval(l.In))
 	if left := l.Every - time.Since(last); again && left > 0 {
 		return left
 	}

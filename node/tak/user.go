@@ -142,7 +142,7 @@ func (u *account) SharePosition(ctx context.Context, people []atak.PersonID, p a
 
 // PositionInterval returns the minimum time between a client's positions, which grows if they
 // enter a thin radio channel.
-func (u *account) PositionInterval() time.Duration { return u.session.PositionInterval() }
+func (u *account) PositionInterval() time.Duration { return u.session.DeviceInterval() }
 
 func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadCloser, error) {
 	m, err := chat.ParseMessageID(string(id))

@@ -109,7 +109,7 @@ func (qs *queries) overdueAt(r *history.Record, since time.Duration) time.Durati
 	path := pathTo(qs.Cfg, len(r.Devices)+1, qs.people.Others(r.To())...)
 	var delay time.Duration // by which the readers send their receipts late
 	info, _ := qs.epochs.Ring.Info(r.Sealed.Epoch)
-	byRadio := qs.epochs.PathAmong(info.Members...).Packet
+	byRadio := qs.epochs.PathIn(r.Sealed.Epoch).PacketBack
 	if !r.Urgent() {
 		if info.Large {
 			delay = receipts.Patience(len(info.Members))

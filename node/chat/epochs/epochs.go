@@ -387,6 +387,8 @@ type Epochs struct {
 	board   *Board
 	arch    *Archive
 
+	destinations destinationCache
+
 	Ring    *envelope.Keyring                             // nil once the user is locked
 	Offered map[identity.DeviceID][]identity.PrekeyBundle // prekeys received within rekey requests
 	Wraps   map[bundle.ID]wrapRecord                      // own wraps that are not acknowledged

@@ -82,5 +82,6 @@ func (ep *Epochs) NoteHome(t *history.Tx, device identity.DeviceID, node identit
 	var home identity.NodeID
 	if name := history.RecHome + device.String(); !node.IsZero() && !(ep.recs.Read(name, &home) && home == node) {
 		ep.recs.Set(t, name, node)
+		t.Then(func() { clear(ep.destinations.byEpoch) })
 	}
 }

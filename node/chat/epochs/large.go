@@ -34,7 +34,8 @@ func (ep *Epochs) needsLargeEpoch(c identity.Conversation, to []envelope.Recipie
 		return false
 	}
 	// An epoch outlasts the path, so it suits a packet radio that its members may need later.
-	if members := ep.membersOf(to); len(to) < smallRoom && !ep.ByRadio(members) && !ep.PathAmong(members...).Scarce() {
+	members := ep.membersOf(to)
+	if len(to) < smallRoom && !ep.ByRadio(members) && !ep.Cfg.PathTo(ep.destinationsAmong(members)...).Scarce() {
 		return false
 	}
 	return len(to) >= plainRoom || !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !ep.supportsLargeEpochs(r.User) })

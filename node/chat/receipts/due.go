@@ -18,30 +18,44 @@ func (b Batch) Join(other Batch) Batch {
 	return Batch{other.Channel, max(b.Devices, other.Devices), b.Urgent || other.Urgent}
 }
 
-// DueBatches groups the receipts and tallies that are due by the channel that they enter.
+// Channels selects batches by the name of their channel.
+type Channels func(name string) bool
+
+// AllChannels selects every batch.
+func AllChannels(string) bool { return true }
+
+// channelOf returns the thin channel that the receipts of an epoch enter, if there is one.
+func (rc *Receipts) channelOf(e envelope.EpochID) paths.Channel {
+	if c := rc.epochs.PathIn(e).Channel; c.Thin() {
+		return c
+	}
+	return paths.Channel{}
+}
+
+func (rc *Receipts) newestEpoch(c identity.Conversation) envelope.EpochID {
+	e, _ := rc.epochs.Ring.Newest(rc.epochs.SealedAs(c))
+	return e
+}
+
+// DueBatches groups the receipts and tallies that are due by the name of the channel that they enter.
 func (rc *Receipts) DueBatches() map[string]Batch {
 	now := rc.Cfg.Clock.Elapsed()
+	rc.endNeedlessRadioWaits(now)
 	rc.endRides(now)
-	rc.selection = selection{epochs: map[envelope.EpochID]string{}, rooms: map[identity.Conversation]string{}}
 	batches := map[string]Batch{}
-	add := func(e envelope.EpochID, c identity.Conversation) (channel string) {
+	add := func(e envelope.EpochID, c identity.Conversation) {
 		info, _ := rc.epochs.Ring.Info(e)
-		b := Batch{Devices: max(1, len(info.Members)), Urgent: rc.urgent[c]}
-		if on := rc.epochs.PathAmong(info.Members...).Channel; on.Thin() {
-			b.Channel = on
-		}
+		b := Batch{rc.channelOf(e), max(1, len(info.Members)), rc.urgent[c]}
 		batches[b.Channel.Name] = batches[b.Channel.Name].Join(b)
-		return b.Channel.Name
 	}
 	if now >= rc.owedAt {
 		for e := range rc.owed {
-			rc.selection.epochs[e] = add(e, rc.epochs.OfEpoch(e))
+			add(e, rc.epochs.OfEpoch(e))
 		}
 	}
 	for c, due := range rc.tallies.due {
 		if now >= due {
-			e, _ := rc.epochs.Ring.Newest(rc.epochs.SealedAs(c))
-			rc.selection.rooms[c] = add(e, c)
+			add(rc.newestEpoch(c), c)
 		}
 	}
 	return batches
@@ -57,28 +71,10 @@ func (rc *Receipts) Due() (devices int, urgent bool) {
 	return all.Devices, all.Urgent
 }
 
-// A selection limits a round of sending to one batch. The zero value selects everything.
-type selection struct {
-	epochs map[envelope.EpochID]string      // the channels of the receipts that DueBatches found
-	rooms  map[identity.Conversation]string // and of the tallies
-	only   *string
-}
-
-func selects[K comparable](channels map[K]string, only *string, key K) bool {
-	channel, found := channels[key]
-	return only == nil || found && channel == *only
-}
-
-func (s selection) hasEpoch(e envelope.EpochID) bool     { return selects(s.epochs, s.only, e) }
-func (s selection) hasRoom(c identity.Conversation) bool { return selects(s.rooms, s.only, c) }
-
-// Select limits SendDue and SendTallies to the batch of DueBatches on a channel, until Spent.
-func (rc *Receipts) Select(channel string) { rc.selection.only = &channel }
-
 // Spent ends a round of sending. It returns the bundles and their bytes of payload since the last.
 func (rc *Receipts) Spent() (bundles, bytes int) {
 	c := rc.cost
-	rc.cost, rc.selection.only = cost{}, nil
+	rc.cost = cost{}
 	rc.forgetUrgency()
 	return c.bundles, c.bytes
 }

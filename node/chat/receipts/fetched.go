@@ -44,7 +44,7 @@ func (rc *Receipts) ConfirmFetched(t *history.Tx, r *history.Record) {
 	rc.changeIndex(t, history.RecFetched, r, func(ranges []envelope.Range, n uint32) []envelope.Range {
 		return epochs.AddIndex(ranges[max(0, len(ranges)+1-fetchedRanges):], n)
 	})
-	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.epochs, e, r.Prec), radioWait(rc.epochs, at, r.Prec, 0)))
+	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.epochs, e, r.Prec), rc.radioWaits.begin(t, at, r.Prec, 0)))
 }
 
 // A ride is what waits to travel with the next receipt of an epoch.

@@ -6,7 +6,9 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
+	"outrider/mesh/wake"
 	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
 )
 
 // RadioPatience is how long receipts are gathered at most where they may cross a packet radio.
@@ -16,21 +18,67 @@ const RadioPatience = 15 * time.Minute
 // minRadioPatience still gathers the receipts for a backlog of old messages.
 const minRadioPatience = 3 * time.Minute
 
-// radioWait is how long the receipt for a message waits for others; 0 unless it may have to cross
-// a packet radio to reach the message's author. It is random, or all readers of a message would
-// answer at once. The time that the author has waited already, age, counts towards it.
-func radioWait(ep *epochs.Epochs, at envelope.Ref, p bundle.Precedence, age time.Duration) time.Duration {
-	info, _ := ep.Ring.Info(at.Epoch)
-	if p >= bundle.Immediate || !ep.PathAmong(info.Members...).Packet {
+// radioWaits knows the authors whose receipts are being gathered for a packet radio, so that the
+// wait can end when a faster path appears. The path may well appear a moment after their mail.
+type radioWaits struct {
+	epochs  *epochs.Epochs
+	authors map[author]<-chan struct{} // closed when the path may have changed
+}
+
+// An author is a member of an epoch.
+type author struct {
+	epoch envelope.EpochID
+	slot  int
+}
+
+// byPacketRadio reports whether a receipt may have to cross a packet radio to reach an author.
+func (w *radioWaits) byPacketRadio(a author) bool {
+	if !w.epochs.PathIn(a.epoch).Packet {
+		return false
+	}
+	path := w.epochs.PathToMember(a.epoch, a.slot)
+	return path.Packet || !path.Known
+}
+
+// begin returns how long the receipt for a message waits for others, and notes the wait within t.
+// It is 0 unless the receipt may have to cross a packet radio. It is random, or all readers of a
+// message would answer at once. The time that the author has waited already, age, counts towards it.
+func (w *radioWaits) begin(t *history.Tx, at envelope.Ref, p bundle.Precedence, age time.Duration) time.Duration {
+	a, changed := author{at.Epoch, int(at.Slot)}, w.epochs.Cfg.PathsChanged()
+	if p >= bundle.Immediate || !w.byPacketRadio(a) {
 		return 0
 	}
-	if int(at.Slot) < len(info.Members) {
-		if author := ep.PathAmong(info.Members[at.Slot]); author.Known && !author.Packet {
-			return 0
-		}
-	}
+	t.Then(func() { w.authors[a] = changed })
 	patience := max(RadioPatience-max(age, 0), minRadioPatience)
 	return patience - rand.N(patience/3)
+}
+
+// endNeedlessRadioWaits brings forward the receipts for the authors to whom a faster path has appeared.
+func (rc *Receipts) endNeedlessRadioWaits(now time.Duration) {
+	w := rc.radioWaits
+	for a, changed := range w.authors {
+		info, _ := rc.epochs.Ring.Info(a.epoch)
+		riding, rides := rc.rides[a.epoch]
+		tallyDue, tallied := rc.tallies.due[info.Group]
+		if !rides && !tallied {
+			delete(w.authors, a)
+			continue
+		}
+		if !wake.Fired(changed) {
+			continue
+		}
+		w.authors[a] = rc.Cfg.PathsChanged()
+		if w.byPacketRadio(a) {
+			continue
+		}
+		delete(w.authors, a)
+		if rides {
+			rc.rides[a.epoch] = ride{riding.what, now}
+		}
+		if tallied {
+			rc.tallies.due[info.Group] = min(tallyDue, now+gatherTime(len(info.Members)))
+		}
+	}
 }
 
 // EndRadioWaits makes due what is being gathered for a packet radio, and reports whether there is any.

@@ -108,7 +108,7 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 		rc.NoteIndex(t, name, r)
 		var wait time.Duration
 		if kind == content.TypeRead && r.Burn == 0 {
-			wait = radioWait(rc.epochs, n.At, r.Prec, 0)
+			wait = rc.radioWaits.begin(t, n.At, r.Prec, 0)
 		}
 		rc.oweWithin(t, r.Sealed.Epoch, what, wait)
 	}
@@ -162,16 +162,16 @@ func (rc *Receipts) storeOwed(t *history.Tx, e envelope.EpochID, what owing) {
 	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:]), Value: []byte{byte(all)}})
 }
 
-// sendReceipts sends what is owed in every epoch.
-func (rc *Receipts) sendReceipts(ctx context.Context) {
-	if rc.board.MayWrite() != nil {
+// SendDueOn sends the receipts that are due on some channels. Tallies go with SendTalliesOn.
+func (rc *Receipts) SendDueOn(ctx context.Context, on Channels) {
+	if len(rc.owed) == 0 || rc.Cfg.Clock.Elapsed() < rc.owedAt || rc.board.MayWrite() != nil {
 		return
 	}
 	for e, what := range rc.owed {
 		if rc.hist.Closed() {
 			return
 		}
-		if !rc.selection.hasEpoch(e) {
+		if !on(rc.channelOf(e).Name) {
 			continue
 		}
 		if err := rc.sendReceiptsIn(ctx, e, what); err != nil {
@@ -384,8 +384,8 @@ type Receipts struct {
 	owedAt time.Duration // when they are sent, by Elapsed
 	cost   cost          // since Spent
 
-	urgent    map[identity.Conversation]bool // where the delivery of an urgent message is among what is owed
-	selection selection
+	urgent     map[identity.Conversation]bool // where the delivery of an urgent message is among what is owed
+	radioWaits *radioWaits
 
 	rides    map[envelope.EpochID]ride
 	activity *activity
@@ -404,6 +404,8 @@ func New(own history.Owner, below epochs.Parts) *Receipts {
 	}
 	rc.rides, rc.activity = map[envelope.EpochID]ride{}, &activity{Owner: own}
 	rc.urgent = map[identity.Conversation]bool{}
+	rc.radioWaits = &radioWaits{below.Epochs, map[author]<-chan struct{}{}}
+	rc.tallies.radioWaits = rc.radioWaits
 	rc.tallies.cost, rc.tallies.activity = &rc.cost, rc.activity
 	return rc
 }
@@ -424,8 +426,4 @@ func (rc *Receipts) Deadline() time.Duration {
 }
 
 // SendDue sends receipts when they have been gathered for long enough. Tallies go by SendTallies.
-func (rc *Receipts) SendDue(ctx context.Context) {
-	if len(rc.owed) > 0 && rc.Cfg.Clock.Elapsed() >= rc.owedAt {
-		rc.sendReceipts(ctx)
-	}
-}
+func (rc *Receipts) SendDue(ctx context.Context) { rc.SendDueOn(ctx, AllChannels) }

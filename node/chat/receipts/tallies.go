@@ -27,6 +27,14 @@ func Patience(devices int) time.Duration {
 	return min(time.Duration(devices*devices)*time.Second/6, 12*time.Hour)
 }
 
+// gatherTime is Patience, except that a small room does not wait.
+func gatherTime(devices int) time.Duration {
+	if epochs.Few(devices) {
+		return 0
+	}
+	return Patience(devices)
+}
+
 // tallyBytes is a tally's approximate size on air without its ranges, and rangeBytes the size
 // of each range.
 const tallyBytes, rangeBytes = 220, 4
@@ -49,9 +57,10 @@ type pendingTally struct {
 // tallies collects and sends one device's batched receipts. The session's lock guards it.
 type tallies struct {
 	history.Owner
-	below    epochs.Parts // the user's storage and key components, on which this package builds
-	cost     *cost
-	activity *activity
+	below      epochs.Parts // the user's storage and key components, on which this package builds
+	cost       *cost
+	activity   *activity
+	radioWaits *radioWaits
 
 	due map[identity.Conversation]time.Duration // per room, when its pending tally is due, by Clock.Elapsed
 	// staged holds the pending tallies with the uncommitted changes of the transaction in tx.
@@ -85,7 +94,7 @@ type Note struct {
 func (ts *tallies) usedIn(info envelope.EpochInfo) bool {
 	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.TypeTally)) }
 	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() &&
-		(ts.below.Epochs.ByRadio(info.Members) || ts.below.Epochs.PathAmong(info.Members...).Scarce()) && !slices.ContainsFunc(info.Members, old)
+		(ts.below.Epochs.ByRadio(info.Members) || ts.below.Epochs.PathIn(info.ID).Scarce()) && !slices.ContainsFunc(info.Members, old)
 }
 
 // note adds a confirmation to the room's pending tally, within t. It returns false if the
@@ -95,12 +104,12 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	if !ts.usedIn(info) {
 		return false
 	}
-	wait := Patience(len(info.Members))
-	if n.Prec >= bundle.Immediate || epochs.Few(len(info.Members)) {
+	wait := gatherTime(len(info.Members))
+	if n.Prec >= bundle.Immediate {
 		wait = 0
 	}
 	if wait < RadioPatience {
-		wait = max(wait, radioWait(ts.below.Epochs, n.At, n.Prec, n.Age))
+		wait = max(wait, ts.radioWaits.begin(t, n.At, n.Prec, n.Age))
 	}
 	if n.Kind == content.KindFetched && wait < maxRide {
 		wait = max(wait, rideTime(ts.below.Epochs, n.At.Epoch, n.Prec))
@@ -108,7 +117,7 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	least := ts.Cfg.ReceiptDelay
 	// On a slow ("thin") channel, an urgent message is confirmed without the minimum delay. The
 	// author's node waits for this receipt, and the channel's pacing batches receipts anyway.
-	if n.Prec >= bundle.Immediate && ts.below.Epochs.PathAmong(info.Members...).Scarce() {
+	if n.Prec >= bundle.Immediate && ts.below.Epochs.PathIn(info.ID).Scarce() {
 		least = 0
 	}
 	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })

@@ -44,12 +44,15 @@ type part struct {
 }
 
 // SendTallies sends the due tallies of a node's users. It holds only one session's lock at a time.
-func SendTallies(ctx context.Context, users []User) {
+func SendTallies(ctx context.Context, users []User) { SendTalliesOn(ctx, users, AllChannels) }
+
+// SendTalliesOn is SendTallies for the rooms whose tallies enter some channels.
+func SendTalliesOn(ctx context.Context, users []User, on Channels) {
 	rooms := map[identity.Conversation]bool{}
 	for _, user := range users {
 		user(func(rc *Receipts) {
 			for c, due := range rc.tallies.due {
-				if rc.Cfg.Clock.Elapsed() >= due && rc.selection.hasRoom(c) && rc.board.MayWrite() == nil {
+				if rc.Cfg.Clock.Elapsed() >= due && rc.board.MayWrite() == nil && on(rc.channelOf(rc.newestEpoch(c)).Name) {
 					rooms[c] = true
 				}
 			}

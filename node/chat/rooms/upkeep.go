@@ -123,7 +123,7 @@ func forgetWithInvites(ctx context.Context, rs *Rooms, r *replica) error {
 // of turnSeconds each, so that the first one online does this work for all.
 func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 	unconfirmed := len(r.current.Fragile) > 0 || slices.ContainsFunc(r.current.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
-	if !unconfirmed && len(r.current.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.lastChange < rs.turnSeconds(r)*int64(1+rs.turn(r)) {
+	if !unconfirmed && len(r.current.Unsettled) == 0 || rs.mayAct() != nil || !rs.turnHasCome(r) {
 		return nil
 	}
 	if len(r.current.Fragile) > 0 {
@@ -177,18 +177,22 @@ func (rs *Rooms) confirmFragile(ctx context.Context, r *replica) error {
 	return rs.change(ctx, r, merge)
 }
 
-// turnSeconds returns how long one member's confirmation may take to reach the others.
-func (rs *Rooms) turnSeconds(r *replica) int64 {
+// A turn is how long one member's confirmation may take to reach the others.
+const turnSeconds, turnSecondsByRadio = 60, 5 * 60
+
+// turnHasCome reports whether the members before this user have had their turns.
+func (rs *Rooms) turnHasCome(r *replica) bool {
+	perTurn := (rs.Elapsed() - r.lastChange) / int64(1+rs.turn(r))
+	if perTurn < turnSeconds || perTurn >= turnSecondsByRadio {
+		return perTurn >= turnSecondsByRadio
+	}
 	var others []identity.UserID
 	for _, s := range r.current.Members {
 		if s.User != rs.User {
 			others = append(others, s.User)
 		}
 	}
-	if rs.Cfg.PathToUsers(others...).PacketPossible {
-		return 5 * 60
-	}
-	return 60
+	return !rs.Cfg.PathToUsers(others...).PacketPossible
 }
 
 // turn returns this user's rank among the members, from 0. The order is pseudorandom, and

@@ -53,7 +53,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 	}
 	u.sender = &sender{
 		base: u.base, arch: p.Arch, remarks: p.Remarks, changes: p.Changes, rules: p.Rules, screens: p.Screens,
-		files: p.Files, lifetimes: p.Lifetimes, outbox: p.Outbox, pins: s.pins, ledger: s.ledger, views: u.views,
+		files: p.Files, lifetimes: p.Lifetimes, outbox: p.Outbox, pins: s.pins, ledger: s.ledger, shares: p.Shares, views: u.views,
 		fallback: u.fallback,
 	}
 	u.liveShares = &liveShares{base: u.base, marks: p.Marks, rules: p.Rules, outbox: p.Outbox, shares: p.Shares, sender: u.sender}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/node/chat/receipts"
+	"outrider/node/internal/base/paths"
 )
 
 // withReceipts is the receipts.User of a session.
@@ -15,14 +16,14 @@ func (s *Session) withReceipts(do func(*receipts.Receipts)) {
 	}
 }
 
-// sendReceipts sends what is due from some users, their tallies together.
-func sendReceipts(ctx context.Context, sessions []*Session) {
+// sendReceipts sends what is due from some users on some channels, their tallies together.
+func sendReceipts(ctx context.Context, sessions []*Session, on receipts.Channels) {
 	users := make([]receipts.User, len(sessions))
 	for i, s := range sessions {
 		users[i] = s.withReceipts
-		s.withReceipts(func(rc *receipts.Receipts) { rc.SendDue(ctx) })
+		s.withReceipts(func(rc *receipts.Receipts) { rc.SendDueOn(ctx, on) })
 	}
-	receipts.SendTallies(ctx, users)
+	receipts.SendTalliesOn(ctx, users, on)
 }
 
 // paceReceipts sends the receipts that are due, on each channel that has room for them.
@@ -47,10 +48,7 @@ func (s *Service) paceReceipts(ctx context.Context) {
 
 // sendBatch sends what is due on one channel, and returns the bundles and their bytes of payload.
 func sendBatch(ctx context.Context, sessions []*Session, channel string) (bundles, bytes int) {
-	for _, u := range sessions {
-		u.withReceipts(func(rc *receipts.Receipts) { rc.Select(channel) })
-	}
-	sendReceipts(ctx, sessions)
+	sendReceipts(ctx, sessions, func(name string) bool { return name == channel })
 	for _, u := range sessions {
 		u.withReceipts(func(rc *receipts.Receipts) {
 			n, size := rc.Spent()
@@ -66,13 +64,10 @@ const lastReceiptsWithin = time.Second
 // lastReceipts sends what waits only for airtime. It would otherwise wait for the next login.
 func (s *Service) lastReceipts(u *Session) {
 	gathered := false
-	u.withReceipts(func(rc *receipts.Receipts) {
-		gathered = rc.EndRadioWaits()
-		rc.Spent() // a round that is under way must not limit this one to its channel
-	})
-	if gathered || s.cfg.UnknownPath().Scarce() {
+	u.withReceipts(func(rc *receipts.Receipts) { gathered = rc.EndRadioWaits() })
+	if gathered || s.cfg.PathTo(paths.Reader{}).Scarce() {
 		ctx, done := context.WithTimeout(context.Background(), lastReceiptsWithin)
 		defer done()
-		sendReceipts(ctx, []*Session{u})
+		sendReceipts(ctx, []*Session{u}, receipts.AllChannels)
 	}
 }

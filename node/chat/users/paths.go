@@ -1,6 +1,7 @@
 package users
 
 import (
+	"bytes"
 	"time"
 
 	"outrider/mesh/identity"
@@ -27,12 +28,10 @@ func (s *Session) PathsChanged() <-chan struct{} { return s.Cfg.PathsChanged() }
 
 // destinationsOf describes the recipients of a message that was sent here. Without an epoch they are unknown.
 func (vw *views) destinationsOf(r *history.Record) []paths.Reader {
-	if r.Sealed != nil {
-		if info, held := vw.epochs.Ring.Info(r.Sealed.Epoch); held {
-			return vw.epochs.ReadersAmong(info.Members)
-		}
+	if r.Sealed == nil {
+		return []paths.Reader{{}}
 	}
-	return []paths.Reader{{}}
+	return vw.epochs.Destinations(r.Sealed.Epoch)
 }
 
 // pathOf returns the path between this device and the others that have a message.
@@ -44,21 +43,29 @@ func (vw *views) onChannel(r *history.Record) bool { return vw.pathOf(r).Channel
 // countAirtime notes that a live position was sent.
 func (sn *sender) countAirtime(r *history.Record) {
 	track := paths.Track{User: sn.User, To: r.To(), Number: string(r.Track())}
+	if share, shared := sn.shares.LiveShares()[r.To()]; shared && bytes.Equal(share.Last, r.Loc) {
+		track.Source = paths.Share
+	}
 	sn.ledger.PositionSent(sn.Cfg.Clock.Elapsed(), track, sn.views.destinationsOf(r), paths.PositionBytes)
 }
 
-// PositionInterval is the least time that the paths of the user's live positions allow between two
-// of one track; 0 if none enters a thin channel. Whoever sends them periodically keeps to it.
+// PositionInterval is the least time between two positions that suits all of the user's tracks; 0 if
+// none enters a thin channel. Whoever sends them periodically keeps to it.
 func (sn *sender) PositionInterval() time.Duration {
-	return sn.positionInterval(func(identity.Conversation) bool { return true })
+	return sn.positionInterval(func(t paths.Track) bool { return t.Source != paths.LoggedOut })
 }
 
-// PositionIntervalIn is PositionInterval for the positions in one conversation.
-func (sn *sender) PositionIntervalIn(c identity.Conversation) time.Duration {
-	return sn.positionInterval(func(to identity.Conversation) bool { return to == c })
+// ShareInterval is PositionInterval for the live share in one conversation.
+func (sn *sender) ShareInterval(in identity.Conversation) time.Duration {
+	return sn.positionInterval(func(t paths.Track) bool { return t.Source == paths.Share && t.To == in })
 }
 
-func (sn *sender) positionInterval(in func(identity.Conversation) bool) time.Duration {
-	own := func(t paths.Track) bool { return t.User == sn.User && !t.LoggedOut && in(t.To) }
+// DeviceInterval is PositionInterval for the user's TAK clients and trackers.
+func (sn *sender) DeviceInterval() time.Duration {
+	return sn.positionInterval(func(t paths.Track) bool { return t.Source == paths.Device })
+}
+
+func (sn *sender) positionInterval(match func(paths.Track) bool) time.Duration {
+	own := func(t paths.Track) bool { return t.User == sn.User && match(t) }
 	return min(sn.ledger.PositionInterval(sn.Cfg.Clock.Elapsed(), own, paths.PositionBytes), chat.MaxLiveEvery)
 }

@@ -57,12 +57,12 @@ const minReportInterval = time.Minute
 
 // Interval is the least time between two positions that suits every tracker.
 func (rs *Reports) Interval() time.Duration {
-	return rs.interval(func(t paths.Track) bool { return t.LoggedOut })
+	return rs.interval(func(t paths.Track) bool { return t.Source == paths.LoggedOut })
 }
 
 // IntervalOf is Interval for the trackers of one user.
 func (rs *Reports) IntervalOf(user identity.UserID) time.Duration {
-	return rs.interval(func(t paths.Track) bool { return t.LoggedOut && t.User == user })
+	return rs.interval(func(t paths.Track) bool { return t.Source == paths.LoggedOut && t.User == user })
 }
 
 func (rs *Reports) interval(match func(paths.Track) bool) time.Duration {
@@ -169,9 +169,12 @@ func (rs *Reports) sendPosition(ctx context.Context, from envelope.Reporter, tra
 	}
 	rs.previous[track] = sent
 	archives, _ := rs.devices(rs.archiveUsers()...)
-	devices = append(devices, archives...)
-	series := paths.Track{User: track.user, To: track.in, LoggedOut: true}
-	rs.ledger.PositionSent(rs.cfg.Clock.Elapsed(), series, rs.cfg.ReadersAt(devices), reportBytes*len(devices))
+	var copies []paths.Reader
+	for _, d := range slices.Concat(devices, archives) {
+		copies = append(copies, rs.cfg.ReaderAt(d))
+	}
+	series := paths.Track{User: track.user, To: track.in, Source: paths.LoggedOut}
+	rs.ledger.PositionSent(rs.cfg.Clock.Elapsed(), series, copies, reportBytes*len(copies))
 	return nil
 }
 

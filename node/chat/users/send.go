@@ -36,6 +36,7 @@ type sender struct {
 	outbox    *delivery.Outbox
 	pins      *delivery.Pins
 	ledger    *paths.Ledger
+	shares    *delivery.Shares
 	views     *views
 	fallback  *fallback
 }

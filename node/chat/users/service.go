@@ -120,6 +120,7 @@ func (s *Service) Run(ctx context.Context) error {
 	tick := newUpkeepTimer()
 	defer tick.Stop()
 	changed, policy, archived := s.cfg.Roster.Changed(), s.cfg.Policies.Changed(), s.archiveNews()
+	rerouted := s.cfg.PathsChanged()
 	var endedAt time.Time
 	var later <-chan struct{}  // the next change of the roster,
 	var pause <-chan time.Time // which is not looked at before this
@@ -153,6 +154,8 @@ func (s *Service) Run(ctx context.Context) error {
 			for _, u := range s.unlocked() {
 				u.archiveChanged(ctx)
 			}
+		case <-rerouted: // receipts may have a faster way
+			rerouted = s.cfg.PathsChanged()
 		case <-tick.ifAsleep(s.used):
 		case <-tick.ifAsleep(s.formers.Stored()):
 		case <-tick.C:

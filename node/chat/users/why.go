@@ -136,7 +136,7 @@ func (vw *views) tallyFact(w *chat.Why, r *history.Record) {
 	if r.Sealed == nil || r.Live() || r.Prec >= bundle.Immediate || w.Message.State != chat.StateDelivered && !slices.Contains(goesOn, w.Message.State) {
 		return
 	}
-	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); vw.epochs.PathAmong(info.Members...).Packet {
+	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); vw.epochs.PathIn(r.Sealed.Epoch).Packet {
 		fact(w, "radio_receipts", args{"left_s": int64(max(receipts.RadioPatience, receipts.Patience(len(info.Members))) / time.Second)})
 	} else if info.Large {
 		fact(w, "tallied", args{"left_s": int64(receipts.Patience(len(info.Members)) / time.Second)})

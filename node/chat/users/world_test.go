@@ -20,6 +20,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/internal/base/paths"
 )
 
 // A world is a few nodes with fakes for everything beneath chat. What the
@@ -188,6 +189,7 @@ type node struct {
 	upkeeps    atomic.Int32 // calls of Contacts, of which each upkeep makes one
 	onExplain  atomic.Pointer[func()]
 	channel    chat.Channel
+	paths      paths.Finder // replaces the callbacks from the next start on
 
 	packetRadio atomic.Bool
 	allOverIP   atomic.Bool
@@ -273,7 +275,7 @@ func (n *node) up() *node {
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
 		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
 		Policies: rulesOf{n}, Archive: &n.archive, ArchiveKeeper: n.keeper, ArchiveKeys: n.archiveKeys, Groups: n.groups, Emergency: testEmergency, Partners: n.partners,
-		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
+		Paths: n.paths, Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
 		NodeOverIP: func(identity.NodeID) bool { return true },
 		KeyTime:    func() time.Duration { return time.Duration(n.keyTime.Load()) },
 		SlowestHop: func([]identity.NodeID) (identity.NodeID, uint64) { return n.id, n.slowestHop.Load() },

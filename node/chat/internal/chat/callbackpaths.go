@@ -26,6 +26,7 @@ func (c callbackPaths) To(readers ...paths.Reader) paths.Path {
 		p.PacketPossible = p.PacketPossible || r.PacketRadio || r.Compact
 	}
 	p.Packet = p.PacketPossible && !p.Known && !c.BesidePacketRadio()
+	p.PacketBack = p.Packet
 	if c.SlowestHop != nil {
 		p.Bridged.At, p.Bridged.RateBps = c.SlowestHop(nodes)
 	}
@@ -72,12 +73,23 @@ func (c *Config) ChannelInUse() Channel {
 func (c *Config) SlowestRate(to []identity.UserID) (rateBps uint64) {
 	if c.SlowestHop != nil {
 		var nodes []identity.NodeID
-		for _, r := range c.ReadersAt(c.devicesOf(to)) {
-			nodes = append(nodes, r.Nodes...)
+		for _, u := range to {
+			nodes = append(nodes, c.hostsOf(u)...)
 		}
 		_, rateBps = c.SlowestHop(nodes)
 	}
 	return c.slowerThanOwn(rateBps)
+}
+
+// hostsOf returns the nodes that a user's devices state, or else those that were issued for the user.
+func (c *Config) hostsOf(u identity.UserID) (nodes []identity.NodeID) {
+	for _, d := range c.Roster.Devices(u) {
+		if d.Node.IsZero() {
+			return c.Roster.NodesOf(u)
+		}
+		nodes = append(nodes, d.Node)
+	}
+	return nodes
 }
 
 // BesidePacketRadio tells whether the node has a packet radio that no neighbour needs now.

@@ -19,7 +19,7 @@ func TestEachTrackIsPacedByItsOwnPath(t *testing.T) {
 	s := New(Config{Self: self}, false)
 	s.Update(State{Links: []Link{{Peer: staff}}, Radios: []Radio{ipRadio(patrol)}})
 	l := NewLedger(s)
-	toStaff, toPatrol, tracker := Track{Number: "staff"}, Track{Number: "patrol"}, Track{LoggedOut: true}
+	toStaff, toPatrol, tracker := Track{Number: "staff"}, Track{Number: "patrol"}, Track{Source: LoggedOut}
 	check := func(when string, now time.Duration, want map[Track]time.Duration) {
 		t.Helper()
 		for id, want := range want {

@@ -16,6 +16,8 @@ import (
 const (
 	// thinBps is the rate for each node below which features trade time for bytes.
 	thinBps = 200_000
+	// maxPacketBps is the rate up to which a distant net may be a packet radio.
+	maxPacketBps = 32_000
 	// AssumedPacketBps is the rate of a reader's packet radio that this node has not measured.
 	AssumedPacketBps = 1000
 )
@@ -64,6 +66,8 @@ type Reader struct {
 	Compact     bool              // a policy says that its mail may cross a packet radio
 }
 
+func (r Reader) mayUsePacketRadio() bool { return r.PacketRadio || r.Compact }
+
 // A Hop is a radio channel on a path that leads over a bridge.
 type Hop struct {
 	At      identity.NodeID // a node on that channel
@@ -88,6 +92,8 @@ type Path struct {
 	// PacketPossible says that Packet holds, or that a missing reader may return on a packet
 	// radio. It decides about mail that waits for its readers, such as keys.
 	PacketPossible bool
+	// PacketBack says that Packet holds, or that a reader may assume so for the way back.
+	PacketBack bool
 	// PacketOnly says that this node has a packet radio, and no contact by other means.
 	PacketOnly bool
 }

@@ -21,11 +21,21 @@ const (
 
 // A Track is a series of positions that replace each other.
 type Track struct {
-	User      identity.UserID
-	To        identity.Conversation
-	Number    string
-	LoggedOut bool // a tracker sends it without the user's keys
+	User   identity.UserID
+	To     identity.Conversation
+	Number string
+	Source Source
 }
+
+// A Source is what makes the positions of a track.
+type Source uint8
+
+// The sources.
+const (
+	Device    Source = iota // a TAK client, a tracker or another client
+	Share                   // the node, for a live share
+	LoggedOut               // a tracker, without the user's keys
+)
 
 // A track is the state of a Track.
 type track struct {

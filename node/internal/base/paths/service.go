@@ -62,11 +62,18 @@ func (s *Service) To(readers ...Reader) Path { return s.latest().to(readers) }
 // returns the last such path.
 func (s *Service) Nearest() Path { return s.latest().nearest }
 
+// RememberNearest sets the rate of the last contact before a restart, for Nearest. Call it before Run.
+func (s *Service) RememberNearest(rateBps uint64) {
+	o := *s.current.Load()
+	o.nearest = Path{RateBps: rateBps}
+	s.current.Store(&o)
+}
+
 // Changed returns a channel that is closed when a neighbour, its medium or the map has changed, or a
 // rate has halved or doubled. Call it before To.
 func (s *Service) Changed() <-chan struct{} { return s.changed.Next() }
 
-// Refresh prompts an observation. Call it when a contact or a radio has come or gone. It does not block.
+// Refresh prompts an observation. Call it when a contact, a radio or the map has changed. It does not block.
 func (s *Service) Refresh() {
 	select {
 	case s.stale <- struct{}{}:
@@ -89,8 +96,10 @@ func (s *Service) Run(ctx context.Context, observe func() State) error {
 	for {
 		s.Update(observe())
 		var next <-chan time.Time
-		if o := s.current.Load(); o.radios > 0 || o.bridges != nil || o.slowestBps > 0 {
+		if o := s.current.Load(); o.radios > 0 || o.slowestBps > 0 {
 			next = time.After(sleep.Aligned(radioPause))
+		} else if len(o.lost) > 0 {
+			next = time.After(sleep.Aligned(lostFor))
 		}
 		select {
 		case <-next:

@@ -67,31 +67,34 @@ func TestPaths(t *testing.T) {
 		readers []Reader
 		want    summary
 	}{
-		"a user of this node":              {state: gate, readers: on(self), want: fast},
-		"beside a spare radio":             {state: spare, readers: withRadio(staff), want: fast},
-		"beside a radio to a patrol":       {state: gate, readers: withRadio(staff), want: fast},
-		"the patrol":                       {state: gate, readers: on(patrol), want: overLoRa},
-		"staff and patrol":                 {state: gate, readers: on(staff, patrol), want: overLoRa},
-		"an unknown node":                  {state: gate, readers: []Reader{{}}, want: summary{false, 1200, "lora", true, true}},
-		"a patrol out of range":            {state: spare, readers: on(patrol), want: summary{possible: true}},
-		"only the core and an idle radio":  {state: State{Core: true, Radios: []Radio{lora()}, PacketRadio: true}, readers: on(distant), want: summary{possible: true}},
-		"alone with a radio":               {state: State{Radios: []Radio{lora()}, PacketRadio: true}, readers: on(patrol), want: summary{packet: true, possible: true}},
-		"an absent reader with a radio":    {state: State{Links: lan}, readers: withRadio(patrol), want: summary{false, AssumedPacketBps, "", true, true}},
-		"an absent reader, and no radio":   {state: State{Links: lan}, readers: on(patrol), want: summary{}},
-		"an absent reader, radio profile":  {cfg: Config{ProfileBps: 64_000}, readers: on(patrol), want: summary{rateBps: 64_000}},
-		"an IP radio before a packet one":  {state: State{Radios: []Radio{lora(patrol), ipRadio(patrol)}, PacketRadio: true}, readers: on(patrol), want: summary{known: true, rateBps: 9600, channel: "air"}},
-		"a slow link":                      {state: State{Links: []Link{{patrol, 20_000}}}, readers: on(patrol), want: summary{known: true, rateBps: 20_000}},
-		"a link over the IP radio":         {state: State{Links: []Link{{patrol, 64_000}}, Radios: []Radio{ipRadio(patrol)}}, readers: on(patrol), want: summary{known: true, rateBps: 9600, channel: "air"}},
-		"a LAN member without a link":      {state: State{Links: lan, Members: []identity.NodeID{clerk}}, readers: on(clerk), want: fast},
-		"a LAN member, and no LAN":         {state: State{Members: []identity.NodeID{clerk}}, readers: on(clerk), want: summary{}},
-		"a LAN member heard only by radio": {state: State{Links: lan, Members: []identity.NodeID{patrol}, Radios: gate.Radios, PacketRadio: true}, readers: on(patrol), want: overLoRa},
-		"behind a bridge":                  {state: State{Links: lan, Map: behind{distant, staff, 4800}}, readers: on(distant), want: summary{known: true, rateBps: 4800}},
-		"with a radio behind a bridge":     {state: State{Links: lan, Map: behind{distant, staff, 4800}}, readers: withRadio(distant), want: summary{true, 4800, "", true, true}},
-		"beside a distant net":             {state: State{Links: lan, Map: behind{distant, staff, 4800}}, readers: on(staff), want: fast},
-		"behind a bridge that has left":    {state: State{Links: lan, Map: behind{distant, clerk, 0}}, readers: on(distant), want: summary{}},
-		"flooding, beside a spare radio":   {cfg: Config{Floods: true}, state: spare, readers: on(staff), want: fast},
-		"flooding, beside a patrol":        {cfg: Config{Floods: true}, state: gate, readers: on(staff), want: summary{known: true, channel: "lora"}},
-		"flooding, beside an IP radio":     {cfg: Config{Floods: true}, state: State{Links: lan, Radios: []Radio{ipRadio(staff)}}, readers: on(staff), want: summary{known: true, channel: "air"}},
+		"a user of this node":                {state: gate, readers: on(self), want: fast},
+		"beside a spare radio":               {state: spare, readers: withRadio(staff), want: fast},
+		"beside a radio to a patrol":         {state: gate, readers: withRadio(staff), want: fast},
+		"the patrol":                         {state: gate, readers: on(patrol), want: overLoRa},
+		"staff and patrol":                   {state: gate, readers: on(staff, patrol), want: overLoRa},
+		"an unknown node":                    {state: gate, readers: []Reader{{}}, want: summary{false, 1200, "lora", true, true}},
+		"a patrol out of range":              {state: spare, readers: on(patrol), want: summary{possible: true}},
+		"only the core and an idle radio":    {state: State{Core: true, Radios: []Radio{lora()}, PacketRadio: true}, readers: on(distant), want: summary{possible: true}},
+		"alone with a radio":                 {state: State{Radios: []Radio{lora()}, PacketRadio: true}, readers: on(patrol), want: summary{packet: true, possible: true}},
+		"an absent reader with a radio":      {state: State{Links: lan}, readers: withRadio(patrol), want: summary{false, AssumedPacketBps, "", true, true}},
+		"an absent reader, and no radio":     {state: State{Links: lan}, readers: on(patrol), want: summary{}},
+		"an absent reader, radio profile":    {cfg: Config{ProfileBps: 64_000}, readers: on(patrol), want: summary{rateBps: 64_000}},
+		"an IP radio before a packet one":    {state: State{Radios: []Radio{lora(patrol), ipRadio(patrol)}, PacketRadio: true}, readers: on(patrol), want: summary{known: true, rateBps: 9600, channel: "air"}},
+		"a slow link":                        {state: State{Links: []Link{{patrol, 20_000}}}, readers: on(patrol), want: summary{known: true, rateBps: 20_000}},
+		"a link over the IP radio":           {state: State{Links: []Link{{patrol, 64_000}}, Radios: []Radio{ipRadio(patrol)}}, readers: on(patrol), want: summary{known: true, rateBps: 9600, channel: "air"}},
+		"a link faster than the IP radio":    {state: State{Links: []Link{{patrol, 800_000}}, Radios: []Radio{ipRadio(patrol)}}, readers: on(patrol), want: summary{known: true, rateBps: 800_000}},
+		"with a radio behind a fast net":     {state: State{Links: lan, Map: behind{distant, staff, 64_000}}, readers: withRadio(distant), want: summary{known: true, rateBps: 64_000}},
+		"flooding, to a reader with a radio": {cfg: Config{Floods: true}, state: State{Links: lan}, readers: withRadio(staff), want: summary{known: true, possible: true}},
+		"a LAN member without a link":        {state: State{Links: lan, Members: []identity.NodeID{clerk}}, readers: on(clerk), want: fast},
+		"a LAN member, and no LAN":           {state: State{Members: []identity.NodeID{clerk}}, readers: on(clerk), want: summary{}},
+		"a LAN member heard only by radio":   {state: State{Links: lan, Members: []identity.NodeID{patrol}, Radios: gate.Radios, PacketRadio: true}, readers: on(patrol), want: overLoRa},
+		"behind a bridge":                    {state: State{Links: lan, Map: behind{distant, staff, 4800}}, readers: on(distant), want: summary{known: true, rateBps: 4800}},
+		"with a radio behind a bridge":       {state: State{Links: lan, Map: behind{distant, staff, 4800}}, readers: withRadio(distant), want: summary{true, 4800, "", true, true}},
+		"beside a distant net":               {state: State{Links: lan, Map: behind{distant, staff, 4800}}, readers: on(staff), want: fast},
+		"behind a bridge that has left":      {state: State{Links: lan, Map: behind{distant, clerk, 0}}, readers: on(distant), want: summary{}},
+		"flooding, beside a spare radio":     {cfg: Config{Floods: true}, state: spare, readers: on(staff), want: fast},
+		"flooding, beside a patrol":          {cfg: Config{Floods: true}, state: gate, readers: on(staff), want: summary{known: true, channel: "lora", possible: true}},
+		"flooding, beside an IP radio":       {cfg: Config{Floods: true}, state: State{Links: lan, Radios: []Radio{ipRadio(staff)}}, readers: on(staff), want: summary{known: true, channel: "air"}},
 	} {
 		c.cfg.Self = self
 		s := New(c.cfg, false)
@@ -119,6 +122,14 @@ func TestListsOfTheLANAreNotBelievedAfterALinkEnds(t *testing.T) {
 	})
 }
 
+func TestAnAuthorWithAPacketRadioExpectsLateReceiptsFromBehindASlowNet(t *testing.T) {
+	s := New(Config{Self: self}, true)
+	s.Update(State{Radios: []Radio{ipRadio(staff), lora()}, PacketRadio: true, Map: behind{distant, staff, 9600}})
+	if got := s.To(on(distant)...); got.Packet || !got.PacketBack {
+		t.Errorf("path = %+v, want PacketBack without Packet", got)
+	}
+}
+
 func TestNearestOutlastsTheContact(t *testing.T) {
 	s := New(Config{Self: self}, false)
 	for _, step := range []struct {
@@ -130,6 +141,7 @@ func TestNearestOutlastsTheContact(t *testing.T) {
 		{"alone after the LAN", State{}, false},
 		{"radio", State{Radios: []Radio{ipRadio(patrol)}}, true},
 		{"alone after the radio", State{}, true},
+		{"the core and an idle radio", State{Core: true, PacketRadio: true}, false},
 	} {
 		s.Update(step.state)
 		if got := s.Nearest().Slow(); got != step.slow {

@@ -47,13 +47,13 @@ type way struct {
 	rateBps uint64
 }
 
-// rank orders the kinds of media, the best first. A slow link beside an IP channel usually runs
-// over the same radio.
+// rank orders the kinds of media, the best first. A link below thinBps beside an IP channel
+// usually runs over the same radio.
 func (w way) rank() int {
 	switch {
 	case w.channel.Packet:
 		return 3
-	case w.channel.Nodes > 0:
+	case w.channel.Nodes > 0 || w.rateBps >= thinBps:
 		return 1
 	case w.rateBps > 0:
 		return 2
@@ -77,14 +77,15 @@ type view struct {
 
 	inUse      Channel // the thinnest channel that mail without a routing hint enters
 	slowestBps uint64  // of the ways
-	overIP     bool    // the core or a neighbour is in contact by other means than a packet radio
-	byPacket   bool    // a neighbour is in contact by a packet radio alone
+	core       bool
+	overIP     bool // the core or a neighbour is in contact by other means than a packet radio
+	byPacket   bool // a neighbour is in contact by a packet radio alone
 }
 
 func newView(cfg Config, s State, lost map[identity.NodeID]bool) *view {
 	v := &view{
 		cfg: cfg, packetRadio: s.PacketRadio, bridges: s.Map, radios: len(s.Radios),
-		ways: map[identity.NodeID]way{}, lost: lost, overIP: s.Core,
+		ways: map[identity.NodeID]way{}, lost: lost, core: s.Core, overIP: s.Core,
 	}
 	for _, l := range s.Links {
 		v.offer(l.Peer, way{rateBps: l.RateBps})
@@ -132,14 +133,16 @@ func (v *view) addMembers(s State) {
 func (v *view) to(readers []Reader) Path {
 	p := Path{Known: true, PacketOnly: v.packetRadio && !v.overIP}
 	var distant []identity.NodeID
-	remote := false
 	for _, r := range readers {
 		found := len(r.Nodes) > 0
 		for _, id := range r.Nodes {
 			if id == v.cfg.Self {
 				continue
 			}
-			remote = true
+			if v.cfg.Floods { // also over the packet radios of the nodes that get it
+				p.Channel = thinner(p.Channel, v.inUse)
+				p.PacketPossible = p.PacketPossible || v.byPacket || r.mayUsePacketRadio()
+			}
 			if w, neighbour := v.ways[id]; neighbour {
 				p.takes(w)
 				continue
@@ -151,9 +154,6 @@ func (v *view) to(readers []Reader) Path {
 			v.addMissing(&p, r)
 		}
 	}
-	if v.cfg.Floods && remote {
-		p.Channel = thinner(p.Channel, v.inUse)
-	}
 	if v.bridges != nil && len(distant) > 0 {
 		p.Bridged.At, p.Bridged.RateBps = v.bridges.Slowest(distant)
 		p.crosses(p.Bridged.RateBps)
@@ -162,6 +162,7 @@ func (v *view) to(readers []Reader) Path {
 		p.RateBps = AssumedPacketBps
 	}
 	p.PacketPossible = p.PacketPossible || p.Packet
+	p.PacketBack = p.PacketBack || p.Packet
 	return p
 }
 
@@ -184,8 +185,11 @@ func (v *view) addBridged(p *Path, r Reader, id identity.NodeID) bool {
 		return false
 	}
 	p.takes(first)
-	if byRadio && (r.PacketRadio || r.Compact) { // announcements do not say which kind of radio a net is
-		p.Packet = true
+	// Announcements give the rate of a net, but not the kind of its radios.
+	if _, rate := v.bridges.Slowest([]identity.NodeID{id}); rate > 0 && rate <= maxPacketBps {
+		farPacket := byRadio && r.mayUsePacketRadio()
+		p.Packet = p.Packet || farPacket
+		p.PacketBack = p.PacketBack || v.packetRadio
 	}
 	return true
 }
@@ -197,16 +201,18 @@ func (v *view) addMissing(p *Path, r Reader) {
 	p.Channel = thinner(p.Channel, v.inUse)
 	p.crosses(v.slowestBps)
 	p.crosses(v.cfg.ProfileBps)
-	if v.packetRadio || r.PacketRadio || r.Compact {
+	if v.packetRadio || r.mayUsePacketRadio() {
 		idle := v.packetRadio && v.overIP && !v.byPacket
 		p.PacketPossible = true
 		p.Packet = p.Packet || !idle
 	}
 }
 
-// nearest returns the path to the neighbour with the best medium, if there is a neighbour.
+// nearest returns the path to the neighbour with the best medium, if there is a neighbour. The
+// core counts as one on a fast link.
 func (v *view) nearest() (p Path, ok bool) {
 	var best way
+	ok = v.core
 	for _, w := range v.ways {
 		if !ok || w.better(best) {
 			best, ok = w, true

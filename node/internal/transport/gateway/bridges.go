@@ -64,7 +64,9 @@ func (s *Service) lookAtNets(ctx context.Context) <-chan time.Time {
 	}
 	media = append(media, topology.Medium{Nodes: s.d.OnLinks()})
 	r := b.tracker.Update(time.Now(), s.d.Now(), media, announcements)
-	b.current.Store(r.Map)
+	if old := b.current.Swap(r.Map); old != r.Map && s.d.Remapped != nil {
+		s.d.Remapped()
+	}
 	for name, bridging := range r.Channels {
 		if bridging.On || b.applied[name].On { // again each time, since a channel that restarts forgets it
 			s.d.Agent.Bridge(name, bridging)

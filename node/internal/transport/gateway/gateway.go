@@ -51,19 +51,20 @@ type Backhaul interface {
 
 // Deps are what a Service needs of its node.
 type Deps struct {
-	Key     identity.PrivateKey
-	Preset  identity.Preset
-	Agent   *mesh.Shell
-	Trust   Trust
-	Secrets func() []identity.NetworkSecret // the newest first
-	Member  func(identity.NodeID) bool
-	Roster  func() <-chan struct{}   // closed when Secrets or Member may have changed, or Now was set
-	OnLinks func() []identity.NodeID // the nodes that links reach, directly or through others on the LAN
-	Local   func(identity.Tag) bool  // tells other tags that stay away from the core; may be nil
-	Now     func() time.Time
-	Wake    func() // somebody may now want a link
-	Changed func() // hears that Plan.Gateways has
-	Log     *slog.Logger
+	Key      identity.PrivateKey
+	Preset   identity.Preset
+	Agent    *mesh.Shell
+	Trust    Trust
+	Secrets  func() []identity.NetworkSecret // the newest first
+	Member   func(identity.NodeID) bool
+	Roster   func() <-chan struct{}   // closed when Secrets or Member may have changed, or Now was set
+	OnLinks  func() []identity.NodeID // the nodes that links reach, directly or through others on the LAN
+	Local    func(identity.Tag) bool  // tells other tags that stay away from the core; may be nil
+	Now      func() time.Time
+	Wake     func() // somebody may now want a link
+	Changed  func() // hears that Plan.Gateways has
+	Remapped func() // hears that Map has changed; may be nil
+	Log      *slog.Logger
 }
 
 // A Service is one node's part in the gateway protocol.

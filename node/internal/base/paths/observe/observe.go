@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh"
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/node/internal/base/paths"
 )
@@ -16,7 +17,7 @@ func Media(neighbours []mesh.Neighbour, channels []mesh.ChannelStatus, core iden
 		case n.Link == 0 || n.Addr == mesh.StickAddr:
 		case n.Peer == core:
 			s.Core = true
-		case n.OverRadio:
+		case n.OverRadio && !fastWiFi(n):
 			s.Links = append(s.Links, paths.Link{Peer: n.Peer, RateBps: max(n.Rate*8, 1)})
 		default:
 			s.Links = append(s.Links, paths.Link{Peer: n.Peer})
@@ -27,6 +28,12 @@ func Media(neighbours []mesh.Neighbour, channels []mesh.ChannelStatus, core iden
 	}
 	return s
 }
+
+// radioBps is the rate below which probes and links call a medium a radio.
+const radioBps = 1_200_000
+
+// fastWiFi reports whether a link counts as a radio only because of the profile wifi.
+func fastWiFi(n mesh.Neighbour) bool { return n.Class == cla.WiFi && n.Rate*8 >= radioBps }
 
 func measured(c mesh.ChannelStatus) paths.Channel {
 	return paths.Channel{
