@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/offline/compliance/statement"
 	"outrider/store/keep"
 )
 
@@ -21,7 +22,7 @@ import (
 //
 //	logbook/receivedMessages.acts.log
 //	logbook/receivedMessages.acts.seals
-type Book string
+type Book = statement.Book
 
 // The books of the audit log.
 const (
@@ -93,10 +94,7 @@ func (o *Options) isMissingBook() bool {
 }
 
 // An End identifies the last record of a book by its number and the hex SHA-256 of its line.
-type End struct {
-	N    uint64 `json:"n"`
-	Hash string `json:"hash"`
-}
+type End = statement.End
 
 type bookEnd struct {
 	Book

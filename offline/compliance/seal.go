@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/offline/compliance/statement"
 	"outrider/store/keep"
 )
 
@@ -46,31 +47,13 @@ func markOf(line []byte, r *Record) Mark {
 
 // A Statement is the data that the archive user's key signs: the archive's last record at a
 // given time and, after pruning, the records that were removed.
-type Statement struct {
-	At    time.Time `json:"at"`              // by the clock of the archive user's node
-	Clock string    `json:"clock,omitempty"` // why that clock was trusted, as in Extensions.Clock
-	N     uint64    `json:"n"`               // number of the last record
-	Hash  string    `json:"hash"`            // SHA-256 of its line
-	From  uint64    `json:"from,omitempty"`  // number of the first record that Marks has
-	Marks []byte    `json:"marks,omitempty"` // 8 bytes for each record from there on
-
-	Removed []Range  `json:"removed,omitempty"` // by retention
-	Before  string   `json:"before,omitempty"`  // the day before which records were removed
-	Held    []string `json:"held,omitempty"`    // names of the legal holds that exempted records
-
-	Book    Book         `json:"book,omitempty"`    // the audit log that is signed; empty for the messages
-	Logbook map[Book]End `json:"logbook,omitempty"` // for the messages: the last record of each book
-}
+type Statement = statement.Statement
 
 // A Range is a run of consecutive record numbers, including From and To.
-type Range struct {
-	From uint64 `json:"from"`
-	To   uint64 `json:"to"`
-	Prev string `json:"prev"` // SHA-256 of the line before the first
-}
+type Range = statement.Range
 
-// check rejects a statement that is inconsistent or exceeds the limits.
-func (s *Statement) check() error {
+// checkStatement rejects a statement that is inconsistent or exceeds the limits.
+func checkStatement(s Statement) error {
 	hash, err := hex.DecodeString(s.Hash)
 	ok := err == nil && len(hash) == 32 && len(s.Marks)%len(Mark{}) == 0 && len(s.Marks) <= maxMarks*len(Mark{}) && len(s.Removed) <= maxRanges
 	if n := uint64(len(s.Marks) / len(Mark{})); n > 0 {
@@ -118,7 +101,7 @@ func NewNotary(user identity.UserID, key identity.PrivateKey) (*Notary, error) {
 // Sign signs s and returns the line to pass to Journal.Seal.
 func (n *Notary) Sign(s Statement) ([]byte, error) {
 	s.At = s.At.UTC().Truncate(time.Second)
-	if err := s.check(); err != nil {
+	if err := checkStatement(s); err != nil {
 		return nil, err
 	}
 	raw, err := json.Marshal(s)
@@ -164,7 +147,7 @@ func parseSeal(line []byte) (s seal, err error) {
 	if err := json.Unmarshal(w.Archive, &s.Statement); err != nil {
 		return s, fmt.Errorf("compliance: read a signature: %v: %w", err, ErrMalformed)
 	}
-	return s, s.check()
+	return s, checkStatement(s.Statement)
 }
 
 func (o *Options) sealsPath() string { return filepath.Join(o.Dir, o.Prefix+sealsSuffix) }

@@ -3,7 +3,7 @@ package wire
 import (
 	"encoding/json"
 
-	"outrider/offline/compliance"
+	"outrider/offline/compliance/statement"
 )
 
 // An Archive is the response of GET /v1/archive. It lists the archive users, who get a
@@ -90,9 +90,9 @@ type ArchiveEnd struct {
 // IDs are on the archive's disk. If Sign is set, the node signs that statement with the archive
 // user's key.
 type ArchiveDone struct {
-	IDs  []string              `json:"ids"`
-	Head ArchiveEnd            `json:"head"`
-	Sign *compliance.Statement `json:"sign,omitempty"`
+	IDs  []string             `json:"ids"`
+	Head ArchiveEnd           `json:"head"`
+	Sign *statement.Statement `json:"sign,omitempty"`
 }
 
 // A Signature is the response to an ArchiveDone or LogbookDone that has Sign.
@@ -113,6 +113,6 @@ type Logbook struct {
 // IDs are in the audit log on the archive's disk. Sign, if set, is a statement that identifies
 // the log's last record, and the node signs it with the archive user's key.
 type LogbookDone struct {
-	IDs  []string              `json:"ids,omitempty"`
-	Sign *compliance.Statement `json:"sign,omitempty"`
+	IDs  []string             `json:"ids,omitempty"`
+	Sign *statement.Statement `json:"sign,omitempty"`
 }
