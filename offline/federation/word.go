@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -103,11 +104,13 @@ func (w Word) From(network identity.NetworkID, agreement Sum) bool {
 	return false
 }
 
-var labelForm = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]*$`)
+var labelForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]*$`)
+})
 
 // ValidLabel reports whether label may follow the @ in a user's name.
 func ValidLabel(label string) bool {
-	return utf8.RuneCountInString(label) <= 24 && labelForm.MatchString(label) // the length is checked here because a repeat count in the pattern would compile to megabytes
+	return utf8.RuneCountInString(label) <= 24 && labelForm().MatchString(label) // the length is checked here because a repeat count in the pattern would compile to megabytes
 }
 
 // LabelOf derives a label from a network's name. The result may still fail ValidLabel.

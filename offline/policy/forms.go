@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Limits of a report form.
@@ -17,8 +18,13 @@ const (
 )
 
 var (
-	formName  = regexp.MustCompile(`^[\pL\pN][\pL\pN -]{0,23}$`)
-	formLabel = regexp.MustCompile(`^\pL[^:]*$`)
+	// These patterns are compiled on first use: at start-up they would slow down every command.
+	formName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pN][\pL\pN -]{0,23}$`)
+	})
+	formLabel = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\pL[^:]*$`)
+	})
 
 	builtInForms    = []string{"MEDEVAC", "SALUTE", "SITREP"}
 	formPrecedences = []string{"routine", "priority", "immediate", "flash"}
@@ -68,7 +74,7 @@ func readMustAct(line string) (key, canonical string, err error) {
 		names = append(names, strings.Join(strings.Fields(name), " "))
 	}
 	switch {
-	case !formName.MatchString(form) || !oneLine(line, len(line)) || slices.Contains(names, ""):
+	case !formName().MatchString(form) || !oneLine(line, len(line)) || slices.Contains(names, ""):
 		return "", "", errors.New("write a form and the names of people, such as MEDEVAC=Medic, Lead")
 	case form == "SOS":
 		return "", "", errors.New("an SOS always asks everybody")
@@ -87,7 +93,7 @@ func parseForm(line string) (Form, error) {
 	f := Form{Name: strings.ToUpper(strings.TrimSpace(name)), Precedence: cmp.Or(strings.ToLower(strings.TrimSpace(precedence)), "routine")}
 	fields := strings.Split(strings.TrimSuffix(body, ";"), ";")
 	switch {
-	case !hasFields || !oneLine(line, len(line)) || !formName.MatchString(f.Name):
+	case !hasFields || !oneLine(line, len(line)) || !formName().MatchString(f.Name):
 		return Form{}, errors.New("write a name of up to 24 letters or digits and then the fields, such as LOGSTAT/priority: Water; Fuel=green|amber|red")
 	case slices.Contains(builtInForms, f.Name):
 		return Form{}, fmt.Errorf("%s is built in: choose another name", f.Name)
@@ -112,7 +118,7 @@ func parseForm(line string) (Form, error) {
 func parseFormField(text string) (FormField, error) {
 	label, choices, hasChoices := strings.Cut(text, "=")
 	f := FormField{Label: strings.TrimSpace(label)}
-	if !oneLine(f.Label, maxFormLabel) || !formLabel.MatchString(f.Label) {
+	if !oneLine(f.Label, maxFormLabel) || !formLabel().MatchString(f.Label) {
 		return f, fmt.Errorf("begin a field's label with a letter, and give it at most %d characters and no colon", maxFormLabel)
 	}
 	if !hasChoices {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"outrider/mesh/envelope/room"
 	"outrider/offline/typed"
@@ -122,23 +123,28 @@ type Preference struct {
 }
 
 var (
-	preferenceLine = regexp.MustCompile(`^([\w.-]{1,100})(?::(string|int|long|float))? *= *(.*)$`)
-	decimal        = regexp.MustCompile(`^-?\d{1,20}(\.\d{1,20})?$`)
+	// The long patterns are compiled on first use: at start-up they would slow down every command.
+	preferenceLine = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^([\w.-]{1,100})(?::(string|int|long|float))? *= *(.*)$`)
+	})
+	decimal = regexp.MustCompile(`^-?\d{1,20}(\.\d{1,20})?$`)
 	// These would cut a client off from its node or its profile, install software, or put a
 	// secret in a policy.
-	reservedPreference = regexp.MustCompile(`(?i)password|passphrase|calocation|certificatelocation|updateserver|^api\w*port$|` +
-		`^(bestDeviceUID|deviceProfileEnableOnConnect|locationCallsign|locationTeam|atakRoleType|prefs_enable_channels)$`)
+	reservedPreference = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)password|passphrase|calocation|certificatelocation|updateserver|^api\w*port$|` +
+			`^(bestDeviceUID|deviceProfileEnableOnConnect|locationCallsign|locationTeam|atakRoleType|prefs_enable_channels)$`)
+	})
 	errPreference = errors.New("give KEY=VALUE, or KEY:TYPE=VALUE with a value of the type string, int, long or float, or none")
 )
 
 func parsePreference(line string) (p Preference, err error) {
-	m := preferenceLine.FindStringSubmatch(line)
+	m := preferenceLine().FindStringSubmatch(line)
 	if m == nil || !oneLine(line, maxTAKList) {
 		return p, errPreference
 	}
 	p = Preference{m[1], "String", m[3]}
 	switch kind := m[2]; {
-	case reservedPreference.MatchString(p.Key):
+	case reservedPreference().MatchString(p.Key):
 		return p, fmt.Errorf("%s cannot be set here; see outrider help profiles", p.Key)
 	case kind == "int":
 		p.Class = "Integer"

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -43,8 +44,11 @@ type Step struct {
 	Version    uint64   // of the SOS, as the step's author saw it
 }
 
-var stepText = regexp.MustCompile(`^(TAKEN|DONE|REOPENED|CANCELLED): ([\pL\pN][\pL\pN -]{0,23}?) from (.{0,200}), \d{6}Z\n` +
-	`Step ([a-z2-7]{4})(?: of ([a-z2-7]{8})\.([0-9a-z]{1,12}))?(?: after((?: [a-z2-7]{4}){1,100}))?$`)
+// stepText is compiled on first use: at start-up it would slow down every command.
+var stepText = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(TAKEN|DONE|REOPENED|CANCELLED): ([\pL\pN][\pL\pN -]{0,23}?) from (.{0,200}), \d{6}Z\n` +
+		`Step ([a-z2-7]{4})(?: of ([a-z2-7]{8})\.([0-9a-z]{1,12}))?(?: after((?: [a-z2-7]{4}){1,100}))?$`)
+})
 
 // Text returns the text of a step for a report that was sent at the given time.
 func (s Step) Text(sent time.Time) string {
@@ -63,7 +67,7 @@ func Parse(text string) (Step, bool) {
 	if !strings.Contains(text, "\nStep ") { // every stored text comes here at login
 		return Step{}, false
 	}
-	m := stepText.FindStringSubmatch(text)
+	m := stepText().FindStringSubmatch(text)
 	if m == nil {
 		return Step{}, false
 	}

@@ -14,7 +14,7 @@ func HidePosition(text string) string {
 	}
 	var out strings.Builder
 	for line := range strings.Lines(text) {
-		if m := answerLine.FindStringSubmatch(strings.TrimSpace(line)); m != nil && m[2] == locationLabel {
+		if m := answerLine().FindStringSubmatch(strings.TrimSpace(line)); m != nil && m[2] == locationLabel {
 			at := strings.LastIndex(line, m[3])
 			line = line[:at] + hiddenPosition + line[at+len(m[3]):]
 		}

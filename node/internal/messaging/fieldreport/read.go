@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"outrider/atak/object"
@@ -29,9 +30,14 @@ const (
 	symbolLife    = 6 * time.Hour
 )
 
+// These patterns are compiled on first use: at start-up they would slow down every command.
 var (
-	formName   = regexp.MustCompile(`^[\pL\pN][\pL\pN -]{0,23}$`)
-	answerLine = regexp.MustCompile(`^(?:([1-9]\d?)\. *)?(\pL[^:]{0,39}): *(.+)$`)
+	formName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pN][\pL\pN -]{0,23}$`)
+	})
+	answerLine = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(?:([1-9]\d?)\. *)?(\pL[^:]{0,39}): *(.+)$`)
+	})
 )
 
 // parse returns the structure of a text, or nil if it is no report. Lines that an edit has added
@@ -39,13 +45,13 @@ var (
 func parse(text string) *wire.Report {
 	title, body, _ := strings.Cut(text, "\n")
 	name, titled := strings.CutSuffix(strings.TrimSpace(title), titleSuffix)
-	if !titled || !formName.MatchString(name) || strings.Count(body, "\n") >= maxLines {
+	if !titled || !formName().MatchString(name) || strings.Count(body, "\n") >= maxLines {
 		return nil
 	}
 	r := &wire.Report{Form: name}
 	for line := range strings.Lines(body) {
 		line = strings.TrimSpace(line)
-		switch m := answerLine.FindStringSubmatch(line); {
+		switch m := answerLine().FindStringSubmatch(line); {
 		case line == "":
 		case m == nil:
 			r.Lines = append(r.Lines, wire.ReportLine{Value: line})
