@@ -91,6 +91,11 @@ func TestBinariesAreCheckedBeforeSigning(t *testing.T) {
 	u.refuses("is version "+newer, "update", "add", newest, small)
 	u.refuses("not an earlier version", "update", "add", newer, small, "--from", small)
 	u.refuses("has no version", "update", "add", newer, notetest.Binary(t, "dev"))
+	unstamped := filepath.Join(t.TempDir(), "outrider")
+	u.Must(scenario.Program{}.Build(unstamped))
+	reported, err := exec.Command(unstamped, "version").Output()
+	u.Must(err)
+	u.refuses("is version "+strings.Fields(string(reported))[1]+",", "update", "add", newer, unstamped)
 	u.refuses("update undo", "update", "add", older, notetest.Binary(t, older))
 	u.refuses("switch the lock off", "node", "set", u.id(u.alpha), "page.lock_after=0")
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"outrider/node/fleet/note"
+	"outrider/node/internal/base/buildversion"
 )
 
 // maxDataSection bounds how much is read into memory to find the version.
@@ -29,17 +30,34 @@ func inspect(file io.ReaderAt, size int64) (version string, err error) {
 	if err != nil || !strings.HasSuffix(info.Path, "/node/outrider") || !slices.Contains(info.Settings, debug.BuildSetting{Key: "GOOS", Value: "linux"}) {
 		return "", invalid("this program is not Outrider for Linux: give the binary of a release")
 	}
-	versions := stampedVersions(f)
-	if len(versions) != 1 {
-		return "", invalid("this binary has no version: build it with `make release`")
+	var stamped, plain []string
+	for _, v := range shortStrings(f) {
+		if version, ok := buildversion.Of(v.text, info); ok {
+			plain = append(plain, version)
+		}
+		if v.endsInZero && note.GoodVersion(v.text) {
+			stamped = append(stamped, v.text)
+		}
 	}
-	return versions[0], nil
+	switch {
+	case len(stamped) == 1:
+		return stamped[0], nil
+	case len(stamped) == 0 && len(plain) == 1:
+		return plain[0], nil
+	}
+	return "", invalid("this binary has no version: build it with `make release`")
 }
 
-// stampedVersions finds the string variables that the linker's -X set to a version.
-// Releases have no symbols, and -trimpath keeps linker flags out of the build
-// information. But unlike the compiler, the linker ends its strings with a zero byte.
-func stampedVersions(f *elf.File) (found []string) {
+// A stringVariable is the initial value of one of a program's string variables.
+type stringVariable struct {
+	text       string
+	endsInZero bool // unlike the compiler, the linker's -X ends its strings with a zero byte
+}
+
+// shortStrings finds the string variables that are short enough to be a version. There is no
+// other way to the version: releases have no symbols, and -trimpath keeps linker flags out of
+// the build information.
+func shortStrings(f *elf.File) (found []stringVariable) {
 	variables, constants := f.Section(".data"), f.Section(".rodata")
 	if variables == nil || constants == nil || constants.ReaderAt == nil || variables.Size > maxDataSection {
 		return nil
@@ -58,8 +76,8 @@ func stampedVersions(f *elf.File) (found []string) {
 		if at >= constants.Size || n == 0 || n >= uint64(len(text)) {
 			continue
 		}
-		if _, err := constants.ReadAt(text[:n+1], int64(at)); err == nil && text[n] == 0 && note.GoodVersion(string(text[:n])) {
-			found = append(found, string(text[:n]))
+		if _, err := constants.ReadAt(text[:n+1], int64(at)); err == nil {
+			found = append(found, stringVariable{text: string(text[:n]), endsInZero: text[n] == 0})
 		}
 	}
 	return found

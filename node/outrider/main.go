@@ -7,17 +7,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
 
+	"outrider/node/internal/base/buildversion"
 	"outrider/node/outrider/internal/tree"
 )
 
-// version is stamped by the build: -X main.version=...
-var version = "dev"
+// version is stamped by make: -X main.version=... A plain go build leaves it empty.
+var version string
 
 func main() {
 	guardMemory()
@@ -34,5 +36,5 @@ func realMain() int {
 // run carries out one command line. It is all of the program but the process:
 // tests call it with streams of their own.
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
-	return tree.Run(ctx, version, os.Getenv, args, in, out, errw)
+	return tree.Run(ctx, cmp.Or(version, buildversion.Own()), os.Getenv, args, in, out, errw)
 }
