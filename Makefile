@@ -18,6 +18,8 @@ export GOFLAGS := $(strip $(GOFLAGS) -trimpath)
 # As in a release, so that tests and tools compile nothing a second time.
 export CGO_ENABLED := 0
 export GO
+# Under make, no test skips itself as under a plain go test.
+export OUTRIDER_HARNESS := 1
 
 # The same sources and the same Go give the same bytes, wherever they lie.
 BUILD = CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$(VERSION)"
@@ -29,7 +31,7 @@ TEST  = sh .ci/test
 SUITE = env OUTRIDER_FUZZ=$(FUZZ) $(TEST) -timeout 70m $$(sh .ci/packages $@)
 
 .PHONY: build install uninstall run test gate test-all check setup help field field-short bench figures screenshots soak shake \
-	release packages source-bundle clean go programs fmt vet arm staticcheck page repo released quick stories unit race fuzz fips sim weeks \
+	release vulnerabilities packages source-bundle clean go programs fmt vet arm staticcheck page repo released quick stories unit race fuzz fips sim weeks plain \
 	demonstration scenario processes kills browser realtime attack lan artifacts boards debian
 
 build: go
@@ -64,6 +66,7 @@ help:
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
 	@echo 'make shake SHAKE=p  the tests of packages p with goroutines stopped at random, RUNS times: finds what fails by chance'
 	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with SBOMs and checksums, in bin/release; SIGNING_KEY=f signs them'
+	@echo 'make vulnerabilities  before a release: govulncheck, which needs its online database or a copy in GOVULNDB'
 	@echo 'make source-bundle  an archive that builds without any network, in bin'
 	@echo 'make clean          remove bin'
 
@@ -162,6 +165,10 @@ race: programs
 fuzz: go
 	$(STAGE) $@ sh .ci/fuzz $(FUZZ) 1
 
+# go build, go vet and go test as a newcomer runs them, and the Go client on other systems.
+plain: go
+	$(STAGE) $@ env -u CGO_ENABLED -u GOFLAGS sh .ci/plain
+
 # The validated module and the crypto packages, strictly and as shipped.
 FIPS = GOFIPS140=v1.0.0 $(TEST) -timeout 40m ./mesh/identity ./mesh/envelope/...
 fips: go
@@ -189,6 +196,7 @@ scenario: processes
 # New long tests go here. The summary fails if a stage has.
 field: go
 	-@$(MAKE) --no-print-directory -k test-all lan
+	-@$(MAKE) --no-print-directory plain
 	-$(STAGE) field-race sh .ci/race all
 	-$(STAGE) field-attack env ATTACK=long $(TEST) -timeout 0 ./field-tests/attack
 	-$(STAGE) field-kills env KILLS=1000 $(TEST) -timeout 0 ./field-tests/faults/...
@@ -263,6 +271,12 @@ release: go
 	@$(MAKE) --no-print-directory packages
 	$(GO) run ./field-tests/repo/sbom $(VERSION) bin/release/outrider-$(VERSION)-linux-* >bin/release/outrider-$(VERSION).cdx.json
 	@VERSION='$(VERSION)' sh .ci/sign bin/release
+
+# Not a part of release, which must build without a network.
+GOVULNDB ?= https://vuln.go.dev
+vulnerabilities: go
+	GOBIN=$(CURDIR)/bin/tools $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+	bin/tools/govulncheck -db $(GOVULNDB) ./node/outrider github.com/nats-io/nats-server/v2
 
 # Debian packages of the three binaries, and of a core's server for what servers are.
 packages: export NOTICES = bin/release/outrider-$(VERSION)-notices.txt

@@ -44,6 +44,7 @@ import (
 	"time"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 )
 
 // The statfs(2) types of file systems in memory.
@@ -104,6 +105,7 @@ func Binary(tb testing.TB) string {
 	if bin := os.Getenv("OUTRIDER_BIN"); bin != "" {
 		return bin
 	}
+	tier.Harness(tb)
 	shipped.once.Do(func() { shipped.path, shipped.err = build() })
 	if shipped.err != nil {
 		tb.Fatal(shipped.err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/node/web"
 )
@@ -25,6 +26,9 @@ var (
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	if tier.SkipPackage() {
+		return 0
+	}
 	chromium, errChromium = Start(context.Background(), Options{Reuse: true, NoServiceWorker: true})
 	code := m.Run()
 	if chromium == nil {

@@ -18,10 +18,14 @@ import (
 
 	"outrider/field-tests/core"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 	"outrider/node/api/wire"
 )
 
 func TestMain(m *testing.M) {
+	if tier.SkipPackage() {
+		return
+	}
 	_ = flag.Set("test.parallel", "3") // nodes mostly wait for each other; the command line wins
 	code := m.Run()
 	scenario.Clean()

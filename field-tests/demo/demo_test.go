@@ -16,10 +16,14 @@ import (
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity/kdf"
 )
 
 func TestMain(m *testing.M) {
+	if tier.SkipPackage() {
+		return
+	}
 	code := m.Run()
 	scenario.Clean()
 	os.Exit(code)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 	"outrider/node/api/wire"
 )
 
@@ -31,6 +32,9 @@ const (
 var programs string // folder
 
 func TestMain(m *testing.M) {
+	if tier.SkipPackage() {
+		return
+	}
 	code := m.Run()
 	if programs != "" {
 		os.RemoveAll(programs)

@@ -20,12 +20,16 @@ import (
 	"outrider/field-tests/linkemu"
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 )
 
 // prepare is what needs this machine's network.
 var prepare = []func(context.Context) error{install.Prepare}
 
 func TestMain(m *testing.M) {
+	if tier.SkipPackage() {
+		return
+	}
 	for _, fetch := range prepare { // at the first of two passes, outside
 		if err := fetch(context.Background()); err != nil {
 			fmt.Fprintln(os.Stderr, err)

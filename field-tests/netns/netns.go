@@ -22,15 +22,21 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/field-tests/tier"
 )
 
 // insideEnv marks the process that runs inside the namespaces.
 const insideEnv = "OUTRIDER_NETNS_INSIDE"
 
-// Main calls run inside fresh namespaces and returns its exit code:
+// Main calls run inside fresh namespaces and returns its exit code. Under a plain `go test` it
+// skips the package.
 //
 //	func TestMain(m *testing.M) { os.Exit(netns.Main(m.Run)) }
 func Main(run func() int) int {
+	if tier.SkipPackage() {
+		return 0
+	}
 	if os.Getenv(insideEnv) == "1" {
 		if err := initNamespaces(); err != nil {
 			fmt.Fprintln(os.Stderr, err)

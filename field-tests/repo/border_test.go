@@ -7,9 +7,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
-func TestMain(m *testing.M) { os.Exit(m.Run()) }
+// The tests download modules, and run our scripts in namespaces.
+func TestMain(m *testing.M) {
+	if !tier.SkipPackage() {
+		os.Exit(m.Run())
+	}
+}
 
 // ours lists the repository's packages with all they depend on.
 var ours = sync.OnceValues(func() ([]Package, error) {

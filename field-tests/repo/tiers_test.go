@@ -25,6 +25,7 @@ var partOf = map[string][]string{
 	"kills":         {"processes"},
 	"arm":           {"artifacts"},
 	"fuzz":          {"field"},
+	"plain":         {"field"},
 }
 
 // makeRecipes returns the recipe of each target in the Makefile.

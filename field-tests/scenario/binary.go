@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/store/keep"
 )
 
@@ -40,6 +41,7 @@ func Shipped(tb testing.TB) string {
 
 func (b *binary) get(tb testing.TB) string {
 	tb.Helper()
+	tier.Harness(tb)
 	b.once.Do(func() { b.err = b.build() })
 	if b.err != nil {
 		tb.Fatal(b.err)

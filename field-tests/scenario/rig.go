@@ -7,11 +7,16 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 )
 
 // Main runs a package's tests and removes the programs that were built for them.
+// Under a plain `go test` it skips the package.
 func Main(m *testing.M) {
+	if tier.SkipPackage() {
+		return
+	}
 	defer Clean()
 	m.Run()
 }
@@ -37,6 +42,7 @@ func NewRig(tb testing.TB) *Rig {
 
 func newRig(tb testing.TB, atEnd func(func())) *Rig {
 	tb.Helper()
+	tier.Harness(tb)                     // before a folder is made
 	dir, err := os.MkdirTemp("", "rig-") // shorter than tb.TempDir: the path of a socket is limited
 	r := NewRigIn(tb, dir)
 	r.Must(err)
@@ -47,6 +53,8 @@ func newRig(tb testing.TB, atEnd func(func())) *Rig {
 
 // NewRigIn is NewRig in a folder that the caller removes, such as one on a particular disk.
 func NewRigIn(tb testing.TB, dir string) *Rig {
+	tb.Helper()
+	tier.Harness(tb)
 	return &Rig{Dir: dir, limit: stepLimit, tb: tb, atEnd: tb.Cleanup}
 }
 

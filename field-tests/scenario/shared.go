@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 // atClean is what Clean has to undo, in the order in which it was done.
@@ -41,6 +43,7 @@ func Shared[T any](setUp func(testing.TB, *Rig) T) func(testing.TB) T {
 	)
 	return func(tb testing.TB) T {
 		tb.Helper()
+		tier.Harness(tb)
 		once.Do(func() {
 			first = tb.Name()
 			made = new(setUp(tb, newRig(tb, onClean)))

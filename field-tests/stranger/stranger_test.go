@@ -116,6 +116,9 @@ var build = sync.OnceValues(func() ([]byte, error) {
 
 // startReal builds the program, founds a network and starts the node.
 func startReal(t *testing.T) *real {
+	if os.Getenv("OUTRIDER_HARNESS") == "" { // as in package tier, which a stranger may not import
+		t.Skip("needs the test harness: run .ci/test ./field-tests/stranger")
+	}
 	t.Helper()
 	dir := t.TempDir()
 	n := &real{t: t, bin: program, dir: filepath.Join(dir, "node")}

@@ -23,6 +23,7 @@ import (
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 	"outrider/node/api/wire"
 )
 
@@ -42,6 +43,9 @@ func Main(m *testing.M) { os.Exit(Run(m)) }
 
 // Run is like Main but returns the exit code, for a package that has more to clean up.
 func Run(m *testing.M) int {
+	if tier.SkipPackage() {
+		return 0
+	}
 	sessions, err := os.MkdirTemp("", "outrider-rig-")
 	if err != nil {
 		panic(err)

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/tier"
 	"outrider/field-tests/week"
 	"outrider/node/outrider/commandtest"
 )
@@ -29,6 +30,7 @@ const childEnv = "OUTRIDER_STORY"
 // Whatever the test does before Run happens in both processes.
 func Run(t *testing.T, play func(*testing.T, *scenario.Rig)) {
 	t.Helper()
+	tier.Harness(t)
 	if os.Getenv(childEnv) == t.Name() {
 		week.AtSite(t, func(t *testing.T, site *week.Site) {
 			commandtest.Redirect(site.Dial, site.Adjust)
