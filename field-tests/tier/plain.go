@@ -22,7 +22,7 @@ func Harness(tb testing.TB) {
 // SkipPackage is Harness for a TestMain, which runs no test if the result is true.
 func SkipPackage() bool {
 	if plain() {
-		fmt.Println("SKIP: these tests need the test harness: run .ci/test", packagePath())
+		fmt.Println("SKIP: these tests need the test harness: run .ci/test", packagePath(), "(benchmarks: make bench)")
 	}
 	return plain()
 }
@@ -36,11 +36,10 @@ func skipIfPlain(tb testing.TB, reason string) {
 		return
 	}
 	name, _, _ := strings.Cut(tb.Name(), "/")
-	selection := "-run '^" + name + "$'"
 	if _, benchmark := tb.(*testing.B); benchmark {
-		selection = "-run '^$' -bench '^" + name + "$'"
+		tb.Skipf("%s: run make bench BENCH=%s", reason, name)
 	}
-	tb.Skipf("%s: run .ci/test %s %s", reason, selection, packagePath())
+	tb.Skipf("%s: run .ci/test -run '^%s$' %s", reason, name, packagePath())
 }
 
 // startDir is the folder of the package under test. A test may change the working folder.

@@ -188,7 +188,7 @@ func playFor(t *testing.T, d time.Duration) {
 				mu.Lock()
 				bad++
 				mu.Unlock()
-				t.Errorf("play it again with WEEK_SEED=%d go test -v -run TestWeeks ./field-tests/week: %v\n%s", seed, err, out)
+				t.Errorf("play it again with WEEK_SEED=%d .ci/test -v -run TestWeeks ./field-tests/week: %v\n%s", seed, err, out)
 			}
 		})
 	}

@@ -1,6 +1,6 @@
 // Package buildversion gives a version to a program from a plain go build, which unlike make
-// stamps none. The version sorts above all earlier releases, and below the builds that make
-// stamps on the way to the same release, because Go does not record the number of commits.
+// stamps none. Go does not record the number of commits, so the version sorts below every build
+// that make stamps on the way to the same X.Y.Z, and above those of an earlier X.Y.Z.
 package buildversion
 
 import (
