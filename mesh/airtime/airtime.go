@@ -28,3 +28,22 @@ const (
 	SpareReceipts = 0.6
 	Announcements = 1
 )
+
+// Shares of the broadcast link.
+const (
+	Senders          = 90 // everything together
+	TwoSenders       = 97 // replaces Senders between two nodes that are alone
+	CongestedSenders = 10 // the least to which congestion reduces Senders
+	Beacons          = 2
+	Search           = 4 // beacons of a node that has mail for somebody out of range
+	Feedback         = 20
+	Confirmations    = 10 // for each node, not for all together
+	UnicastLinks     = 25 // to nodes that do not use the broadcast link
+)
+
+// Shares of push-to-talk and calls.
+const (
+	Speech         = 80
+	SpeechRequests = 30
+	BesideSpeech   = 4 // the least that keys, receipts and files keep
+)

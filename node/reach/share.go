@@ -5,17 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/cla"
 	"outrider/node/internal/base/sleep"
 	"outrider/node/internal/transport/radio"
 )
 
 const (
-	// unicastShare is the part of a broadcast channel, as a divisor, that the links of
-	// all unicast nodes take together.
-	unicastShare = 4
-	frameCost    = 160             // bytes of headers and acknowledgement for a frame
-	shareBurst   = 4 * time.Second // of the share, so that a single text does not wait
+	frameCost  = 160             // bytes of headers and acknowledgement for a frame
+	shareBurst = 4 * time.Second // of the share, so that a single text does not wait
 )
 
 // A sharedLink is a link to a unicast node on a broadcast channel. Both directions
@@ -52,8 +50,8 @@ func (l *sharedLink) charge(bytes int) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	airtime := time.Duration(bytes+frameCost) * 8 * time.Second / time.Duration(p.RateBps)
-	l.spent = later(l.spent, time.Now()).Add(airtime * unicastShare * time.Duration(max(p.Unicast, 1)))
+	air := time.Duration(bytes+frameCost) * 8 * time.Second / time.Duration(p.RateBps)
+	l.spent = later(l.spent, time.Now()).Add(air * 100 / airtime.UnicastLinks * time.Duration(max(p.Unicast, 1)))
 }
 
 func (l *sharedLink) wait(ctx context.Context) error {

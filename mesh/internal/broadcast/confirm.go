@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/internal/limit"
 )
 
@@ -22,7 +23,7 @@ const (
 	maxRepeated = 4096 // bytes; of a larger message only the question is repeated
 	// maxCopies is the most copies of a redundant frame that are charged to attemptShare.
 	maxCopies    = 10
-	attemptShare = 10 // per cent of the channel for a node's attempts and their answers, after a burst
+	attemptShare = airtime.Confirmations // per cent of the channel for a node's attempts and their answers, after a burst
 )
 
 // Readers send the receipt of an urgent message within receiptWait. Below slowRate, in bytes per

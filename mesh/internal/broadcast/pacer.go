@@ -3,16 +3,17 @@ package broadcast
 import (
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/internal/limit"
 )
 
 // Shares of the channel, in per cent.
 const (
-	maxShare      = 90
-	twoNodeShare  = 97 // see Engine.highestShare
-	minShare      = 10
-	feedbackShare = 20 // requests and comparisons of all nodes together
-	beaconShare   = 2
+	maxShare      = airtime.Senders
+	twoNodeShare  = airtime.TwoSenders // see Engine.highestShare
+	minShare      = airtime.CongestedSenders
+	feedbackShare = airtime.Feedback // requests and comparisons of all nodes together
+	beaconShare   = airtime.Beacons
 )
 
 // A pacer is the congestion control. It keeps the queue in the engine, where urgent

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"outrider/mesh/airtime"
 )
 
 // A node that is alone on an IP channel has airtime to spare. While urgent mail waits there, it
@@ -12,7 +14,7 @@ import (
 // So the search goes on until a neighbour has the mail, and meanwhile repeats the newest messages.
 
 const (
-	searchShare    = 4 // per cent of the channel for the beacons of a node that searches; less among several neighbours
+	searchShare    = airtime.Search // per cent of the channel for the beacons of a node that searches; less among several neighbours
 	minSearchPause = 500 * time.Millisecond
 	// meetingTime is how long a search goes on beside a new neighbour that lacks the mail.
 	meetingTime = 15 * time.Second

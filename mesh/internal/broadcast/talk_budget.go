@@ -3,6 +3,8 @@ package broadcast
 import (
 	"slices"
 	"time"
+
+	"outrider/mesh/airtime"
 )
 
 const (
@@ -10,10 +12,10 @@ const (
 	speechBytes    = 268
 	speechInterval = 300 * time.Millisecond
 
-	speechLimit = 80 // per cent of the channel that speech and calls may take together
-	copyLimit   = 60 // per cent up to which one speaker repeats speech unasked
-	roomyShare  = 10 // per cent for one speaker, up to which speech takes relays to avoid fair links
-	bulkFloor   = 4  // per cent that the classes below positions keep beside speech and calls
+	speechLimit = airtime.Speech       // per cent of the channel that speech and calls may take together
+	copyLimit   = 60                   // per cent up to which one speaker repeats speech unasked
+	roomyShare  = 10                   // per cent for one speaker, up to which speech takes relays to avoid fair links
+	bulkFloor   = airtime.BesideSpeech // per cent that the classes below positions keep beside speech and calls
 
 	// maxStreams limits TalkStatus.Streams. Above it one point of a speaker's share would be a large
 	// step, and each step changes the routes of all nodes.

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/binary"
 	"time"
+
+	"outrider/mesh/airtime"
 )
 
 const (
-	streamWindow = 64              // pieces that wait behind a gap, and that one request can name
-	gapTimeout   = 4 * time.Second // after which a missing piece is skipped
-	requestShare = 30              // per cent of the channel for the requests of all listeners
+	streamWindow = 64                     // pieces that wait behind a gap, and that one request can name
+	gapTimeout   = 4 * time.Second        // after which a missing piece is skipped
+	requestShare = airtime.SpeechRequests // per cent of the channel for the requests of all listeners
 	maxAcks      = 64
 )
 

@@ -10,15 +10,16 @@ import (
 	"container/list"
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/internal/broadcast"
 	"outrider/mesh/internal/limit"
 )
 
-// Shares of a channel, per mille. Each is divided among its nodes, since any may be a bridge.
+// Shares of a channel, per mille for integer arithmetic. Each is divided among its nodes, since any may be a bridge.
 const (
-	messageShare  = 30  // for spare messages
-	receiptShare  = 6   // for spare receipts
-	positionShare = 250 // for positions
+	messageShare  = airtime.SpareMessages * 10 // for spare messages
+	receiptShare  = airtime.SpareReceipts * 10 // for spare receipts
+	positionShare = airtime.Positions * 10     // for positions
 )
 
 // Loads of a channel, in per cent.
@@ -55,8 +56,8 @@ type Channel struct {
 
 // cost is the time in which a share of the channel pays for an item.
 func (c Channel) cost(it broadcast.Item, perMille int) time.Duration {
-	airtime := c.Keying + time.Duration(it.Size+itemOverhead)*time.Second/time.Duration(max(c.Rate, 1))
-	return airtime * 1000 / time.Duration(perMille)
+	air := c.Keying + time.Duration(it.Size+itemOverhead)*time.Second/time.Duration(max(c.Rate, 1))
+	return air * 1000 / time.Duration(perMille)
 }
 
 // A Series identifies live positions that replace each other. It is 0 for any other item.
