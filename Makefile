@@ -215,7 +215,7 @@ field: go
 	-$(STAGE) field-lora env LORA_HOURS=24 $(TEST) -timeout 0 -v -run TestSquadOnLoRa ./field-tests/week
 	-$(STAGE) field-exercise env EXERCISE=all $(TEST) -timeout 0 -v -run TestExercise ./field-tests/week
 	-$(STAGE) field-radio-seeds env RADIO_SEEDS=300 $(TEST) -timeout 0 -run 'TestRadioSeeds|EveryThinRadio' ./field-tests/week ./node/internal/transport/radio
-	-$(STAGE) field-net-seeds env NET_SEEDS=300 COMPANY=all $(TEST) -timeout 0 -v -run 'TestNetSeeds|TestCompany' ./field-tests/week
+	-$(STAGE) field-net-seeds env NET_SEEDS=300 COMPANY=all PATH_FIRST=0 PATH_SEEDS=100 $(TEST) -timeout 0 -v -run 'TestNetSeeds|TestCompany|TestPathSeeds' ./field-tests/week
 	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
 	-$(STAGE) field-longhaul $(TEST) -tags field -v ./field-tests/longhaul
