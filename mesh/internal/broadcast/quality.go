@@ -45,6 +45,9 @@ const (
 	// startFrames is how many frames a neighbour may have sent unheard and still be taken for one
 	// that has just started. As many frames are credited to it.
 	startFrames = 4
+	// provingFrames is how many samples a link needs to rise above poor. Two lucky frames of a bad link
+	// would otherwise end the relaying beside it.
+	provingFrames = 7
 )
 
 // A deliveryRatio measures how many of a neighbour's frames arrive, from the gaps in their
@@ -84,7 +87,11 @@ func (d *deliveryRatio) received(seq uint16, silence time.Duration) {
 	for d.grade < bad && percent < gradeLimits[d.grade].fall {
 		d.grade++
 	}
-	for d.grade > good && percent >= gradeLimits[d.grade-1].rise {
+	best := good
+	if d.samples < provingFrames {
+		best = poor
+	}
+	for d.grade > best && percent >= gradeLimits[d.grade-1].rise {
 		d.grade--
 	}
 }

@@ -99,19 +99,33 @@ func (s *station) pushes(from *station) bool {
 	return s.out.find(it.Key) != nil
 }
 
+// meanOfSeeds averages a share of time, which in a single run depends on a few lucky frames.
+func meanOfSeeds(measure func(seed uint64) float64) (mean float64) {
+	const seeds = 10
+	for seed := range uint64(seeds) {
+		mean += measure(seed) / seeds
+	}
+	return mean
+}
+
 func TestItemsAreRelayedOnlyInTheWeakDirection(t *testing.T) {
-	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
-	w.fade(func(from, to int) float64 {
-		if from == 0 && to == 2 {
-			return .15
-		}
-		return 1
-	})
-	w.run(2 * time.Minute)
-	if got := w.percentOfTime(func() bool { return w.all[1].pushes(w.all[0]) }); got < 95 {
+	relayed := func(from int) float64 {
+		return meanOfSeeds(func(seed uint64) float64 {
+			w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, seed)
+			w.fade(func(from, to int) float64 {
+				if from == 0 && to == 2 {
+					return .15
+				}
+				return 1
+			})
+			w.run(2 * time.Minute)
+			return w.percentOfTime(func() bool { return w.all[1].pushes(w.all[from]) })
+		})
+	}
+	if got := relayed(0); got < 95 {
 		t.Errorf("items are relayed beside the weak direction %.1f %% of the time, want 95 %%", got)
 	}
-	if got := w.percentOfTime(func() bool { return w.all[1].pushes(w.all[2]) }); got > 5 {
+	if got := relayed(2); got > 5 {
 		t.Errorf("items are relayed beside the good direction %.1f %% of the time, want 5 %% at most", got)
 	}
 }
@@ -125,10 +139,13 @@ func (s *station) pushesUnderLoad(from *station) bool {
 }
 
 func TestALuckyFrameDoesNotReplaceARelayUnderLoad(t *testing.T) {
-	w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, 1)
-	w.fade(byDistance(1, .15))
-	w.run(3 * time.Minute)
-	if got := w.percentOfTime(func() bool { return w.all[1].pushesUnderLoad(w.all[0]) }); got < 95 {
+	got := meanOfSeeds(func(seed uint64) float64 {
+		w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, seed)
+		w.fade(byDistance(1, .15))
+		w.run(3 * time.Minute)
+		return w.percentOfTime(func() bool { return w.all[1].pushesUnderLoad(w.all[0]) })
+	})
+	if got < 95 {
 		t.Errorf("items are relayed %.1f %% of the time, want 95 %%", got)
 	}
 }
