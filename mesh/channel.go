@@ -74,7 +74,7 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 	e := idx.Entry(slot)
 	it := broadcast.Item{
 		Key: broadcast.Key(idx.Short(e.ID)), Size: e.Size + link.FrameOverhead, Class: channelClass(idx, slot, e),
-		Rank: 2 * uint8(e.Served()), Own: idx.Originates(e) && e.Replicas == 0, Order: e.Seq,
+		Rank: 2 * uint8(e.Served()), Own: idx.Originates(e) && e.Replicas == 0, Local: e.Is(index.FlagOwn), Order: e.Seq,
 	}
 	it.Queue = it.Class
 	if e.Is(index.FlagDemoted) {
@@ -84,6 +84,7 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 		it.Queue = broadcast.Large // a key that is made ahead, or forwarded to an archive: no reader waits for it
 	}
 	it.Confirm = it.Class == broadcast.Urgent && e.Kind != uint8(bundle.KindControl) && !idx.Flagged(slot, bundle.FlagLive)
+	it.Awaited = it.Confirm && (it.Local || e.Served() == bundle.Flash)
 	if it.Class == broadcast.Control && e.Size < 1024 {
 		it.Rank++ // reading takes certificates; the larger prekeys are for writing
 	}

@@ -2,6 +2,7 @@ package mesh_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -32,5 +33,32 @@ func TestAPacketRadioIsToldWhichFramesAreUrgent(t *testing.T) {
 				t.Errorf("urgent bytes: %d by the author and %d by the relay, want at least %d each", author.urgentBytes, relay.urgentBytes, size)
 			}
 		})
+	})
+}
+
+// A reader who logs in long after a FLASH has come loads it, and then sends its receipt.
+func TestTheReceiptOfAReaderWhoOpensAFlashLateIsPrompt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEther(t)
+		e.bps, e.loss = 9600, 0
+		author, reader := e.start(1), e.start(2)
+		flash, _ := makeBundle(t, tagOf(9), 1, 300, bundle.Flash)
+		submit(t, author.testNode, flash)
+		e.soon("the FLASH arrives", func() bool { return reader.store.Holds(flash.ID()) })
+		for i := range uint64(3) { // a receipt may find another frame by chance
+			time.Sleep(3 * time.Minute)          // virtual time
+			e.crosses(reader, author, 10+i, 100) // the next beacon is far off after that
+			_, err := reader.Load(t.Context(), flash.ID())
+			e.must(err)
+			plain, _ := makeBundle(t, tagOf(9), 20+i, 200, bundle.Routine)
+			plain.Header.Flags = bundle.FlagReceipt
+			receipt, err := bundle.New(plain.Header, plain.Payload, 0)
+			e.must(err)
+			submit(t, reader.testNode, receipt)
+			time.Sleep(4 * time.Second)
+			if !author.store.Holds(receipt.ID()) {
+				t.Error("the author lacks the receipt after 4 s, want it there")
+			}
+		}
 	})
 }

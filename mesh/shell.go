@@ -553,6 +553,9 @@ func (s *Shell) Load(ctx context.Context, id bundle.ID) (bundle.Bundle, error) {
 	if err != nil {
 		return bundle.Bundle{}, fmt.Errorf("mesh: load bundle: %w", err)
 	}
+	if !r.Meta.Own {
+		s.noteOpened(r.Header)
+	}
 	left := int64(r.Meta.Deadline) - int64(s.now().Secs())
 	r.Hop.Age = uint32(max(0, int64(r.Header.Lifetime/time.Second)-max(left, 0)))
 	return bundle.Bundle{Hop: r.Hop, Header: r.Header, Payload: payload}, nil

@@ -59,6 +59,13 @@ func (d *channelDriver) change(now time.Duration, changes []step.ChannelChange) 
 	}
 }
 
+// noteOpened tells the channels that a reader may be about to confirm an urgent message.
+func (s *Shell) noteOpened(h bundle.Header) {
+	if h.Precedence >= bundle.Immediate && h.Kind != bundle.KindControl && h.Flags&bundle.FlagLive == 0 {
+		s.onChannels(func(d *channelDriver) { d.engine.UrgentOpened(d.now()) })
+	}
+}
+
 func (d *channelDriver) ranked(it broadcast.Item) broadcast.Item {
 	if d.packet != nil {
 		return shortFirst(it)

@@ -26,12 +26,14 @@ const (
 	attemptShare = airtime.Confirmations // per cent of the channel for a node's attempts and their answers, after a burst
 )
 
-// Readers send the receipt of an urgent message within receiptWait. Below slowRate, in bytes per
-// second, receipts wait for airtime, and asking sooner would cost over 2 % of the traffic.
+// The first question waits for the readers' receipts, which make it needless. Their nodes send them within
+// minReceiptWait, or on a slow channel within the airtime of receiptBurst. Beyond maxReceiptWait it
+// matters more to find a failed path.
 const (
-	receiptWait     = 3 * time.Second
-	slowReceiptWait = 15 * time.Second
-	slowRate        = 1400
+	minReceiptWait = 3 * time.Second
+	maxReceiptWait = 15 * time.Second
+	receiptFrame   = 400 // of a frame with a usual receipt
+	receiptBurst   = 10 * receiptFrame
 )
 
 // Copies says for whom a redundant frame is meant.
@@ -211,10 +213,8 @@ func (e *Engine) urgentRepair() (until Time) {
 func (e *Engine) quietAttemptPause(attempts int) time.Duration {
 	t := e.timingWithin(e.timing().frame / 2)
 	switch {
-	case attempts == 0 && e.meter.rate < slowRate:
-		return slowReceiptWait + t.window
 	case attempts == 0:
-		return receiptWait + t.window
+		return min(max(e.meter.air(receiptBurst), minReceiptWait), maxReceiptWait) + t.window
 	case attempts <= questions:
 		return max(t.window+3*t.slot, 700*time.Millisecond)
 	}

@@ -12,7 +12,7 @@ const flashSize = 330
 func (s *station) writeFlash(size int) Key {
 	it := s.w.invent(Key(s.w.rand.Uint64()), Urgent, size)
 	it.Own, it.Confirm, s.got[it.Key] = true, true, s.w.now
-	s.w.flashes[it.Key] = true
+	it.Awaited, s.w.flashes[it.Key] = true, true
 	s.Add(s.w.now, it)
 	s.w.after(0, s.poll)
 	return it.Key
@@ -262,6 +262,17 @@ func TestFlashBehindABacklogGoesInShortFrames(t *testing.T) {
 	for seq := first + 1; seq <= s.seq; seq++ {
 		if got := int(s.pacer.sizes[uint8(seq)]); got > 2*flashSize {
 			t.Errorf("a frame has %d bytes, want only the message and a digest", got)
+		}
+	}
+}
+
+func TestTheFirstQuestionWaitsForTheAirtimeOfTheReceipts(t *testing.T) {
+	for bps, want := range map[int]time.Duration{
+		600: 15 * sec, 2400: 13700 * time.Millisecond, 4800: 6900 * time.Millisecond, 9600: 3400 * time.Millisecond, 11200: 3 * sec, 256000: 3 * sec,
+	} {
+		s := newWorld(t, radio{nodes: 1, bps: bps}, 1).all[0]
+		if got := (s.attemptPause(0, 0) - s.timing().window).Round(100 * time.Millisecond); got != want {
+			t.Errorf("%d bit/s: the wait is %v and a window, want %v", bps, got, want)
 		}
 	}
 }

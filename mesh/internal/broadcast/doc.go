@@ -19,6 +19,8 @@
 // All three need a channel that still carries broadcasts. So the sender of an urgent message
 // also waits for confirmations, and has the medium try its other methods if one is missing.
 //
+// Frames are costly on an IP channel, so routine receipts and repairs ride on those that are sent anyway.
+//
 // An IP channel also carries the live traffic of push-to-talk: see Engine.Say.
 //
 // On a packet radio (see Packet) a budget takes the place of congestion control.
@@ -83,8 +85,12 @@ type Item struct {
 	Queue Class // the class that it is sent with here
 	Rank  uint8 // within the queue; the higher goes first
 	Own   bool  // made on this node, and no neighbour has confirmed custody
+	Local bool  // submitted on this node; a bridge or gateway also treats others' items as Own
 	// Confirm marks a FLASH or IMMEDIATE message, which is repeated until the neighbours confirm it.
 	Confirm bool
+	// Awaited marks such a message if its receipts matter for as long as it is held. Others may be
+	// changes of a room, which stay when all have them.
+	Awaited bool
 	// Order rises with each item that the host stores.
 	Order uint64
 }

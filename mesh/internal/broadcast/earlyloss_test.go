@@ -11,7 +11,7 @@ func TestUrgentCopiesFollowTheLossFromTheStart(t *testing.T) {
 				lost = 1
 			}
 			e.meter.received(lost, 0)
-			if got := e.copies(0, Urgent, 2); heard >= 8 && got != want {
+			if got := e.copies(0, Item{Class: Urgent, Queue: Urgent}, 2); heard >= 8 && got != want {
 				t.Fatalf("after %d frames with one lost for every %d heard: %d copies, want %d", heard, lostEvery, got, want)
 			}
 		}

@@ -68,6 +68,7 @@ type inventory struct {
 	notices   notices
 	custody   custody
 	confirms  confirmations
+	unnamed   []Key      // see nameRiders
 	withheld  []withheld // on a packet radio
 	alerts    []alert    // the same
 	kept      archiveFeed
@@ -161,7 +162,7 @@ func (e *Engine) Add(now Time, it Item) {
 	e.active = now
 	if it.Confirm && it.Queue == Urgent {
 		e.yieldToUrgent(now)
-		e.expectReceipts(now)
+		e.expectReceipts(now, it.Key)
 	}
 	// Whoever is there after a hold, or has been switched on and not been heard yet.
 	if e.gate.held && it.Own && it.Class <= Mail || len(e.near.all) == 0 && it.alarming() {
@@ -178,7 +179,7 @@ func (e *Engine) Add(now Time, it Item) {
 	case it.Own && it.Class == Live:
 		e.push(now, it, everybody, 200*time.Millisecond) // for the purge of the one before, if it needs one
 	case it.Own:
-		e.push(now, it, everybody, e.patience(now, it.Queue)/4)
+		e.push(now, it, everybody, e.ownWait(now, it))
 	case it.Queue == Urgent:
 		e.push(now, it, everybody, e.within(t.window))
 	default: // it came over a link, which the neighbours may share
@@ -198,14 +199,16 @@ func (e *Engine) senderOf(key Key) *neighbour {
 const parityFromLoss = 5
 
 func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
-	copies := e.copies(now, it.Queue, len(targets))
+	copies := e.copies(now, it, len(targets))
 	if it.alarming() && len(e.near.all) == 0 && !e.gate.held && len(e.out.jobs) < blindAlarms {
 		copies = blindCopies
 	}
 	j := &job{Item: it, targets: targets, since: now, ready: now, due: now + wait, copies: copies}
-	if e.prompt(now, it.Queue) {
-		j.copies = 0
+	switch {
+	case e.prompt(now, it.Queue):
 		e.receipts.pushed(it.Key)
+	case it.Class.rides() && copies == 0 && len(e.unnamed) < maxUnlisted:
+		e.unnamed = append(e.unnamed, it.Key)
 	}
 	if it.Queue == Urgent && e.meter.lossPercent() >= parityFromLoss {
 		j.parity = e.frameSize() / symbolSize
@@ -214,9 +217,10 @@ func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
 	e.follow(now, it, targets)
 }
 
-// copies is how often a small item is repeated unasked. If somebody is likely to miss it,
-// a copy costs no more than a request and its answer, and saves their delay.
-func (e *Engine) copies(now Time, class Class, targets int) int {
+// copies is how often a small item is repeated unasked. That saves the delay of a request and its
+// answer, and is worth the airtime only if a person may be waiting for the item.
+func (e *Engine) copies(now Time, it Item, targets int) int {
+	class := it.Queue
 	loss, crowded := e.meter.lossPercent(), e.meter.queue > 3*e.timing().frame
 	if class == Urgent { // worth a copy on less evidence
 		loss = max(loss, e.meter.earlyLossPercent())
@@ -230,11 +234,19 @@ func (e *Engine) copies(now Time, class Class, targets int) int {
 		return 1
 	case crowded || loss < 1:
 		return 0
-	case class == Mail, class <= Receipt && loss*targets >= 30 && e.spare(now):
+	case class == Mail:
+		return 1
+	}
+	// The neighbours do not expect the late receipt of an urgent message, and would be slow to ask for it.
+	lateReceipt := class == Receipt && e.lateReceipt(now, it)
+	if (class == Control || lateReceipt) && loss*targets >= likelyLoss && e.spare(now) {
 		return 1
 	}
 	return 0
 }
+
+// likelyLoss is the sum of the targets' losses, in per cent, from which one of them is likely to miss a frame.
+const likelyLoss = 30
 
 // spare reports whether there is airtime for repeating what others said about positions and receipts.
 func (e *Engine) spare(now Time) bool { return now >= e.pressed() && e.meter.loadPercent(now) < 60 }
@@ -264,7 +276,10 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 	if len(targets) > 0 {
 		e.push(now, it, targets, e.patience(now, it.Queue)/8+e.within(t.slot))
 	}
-	if have.target != 0 || it.Class < Large && from.busyUntil(Large) <= now && (it.Class <= Mail || e.spare(now)) {
+	last := it.Class < Large && from.busyUntil(Large) <= now // otherwise the sender's later frames show a loss
+	requested := it.Class.rides() && e.in.wasAsked(it.Key)   // it has been named, and asked for aloud
+	worthNaming := it.Class <= Mail || e.spare(now) && !requested
+	if have.target != 0 || last && worthNaming {
 		e.notices.add(have)
 	}
 }
@@ -313,7 +328,7 @@ func (e *Engine) Purged(now Time, key Key) {
 		n.due = now + e.timing().rtt + e.within(4*e.timing().window)
 	case ours:
 		n.class = Mail // it goes with the item that replaces it
-	case it.Class > Mail && !e.spare(now):
+	case it.Class.rides(), it.Class > Mail && !e.spare(now): // whoever has missed it only holds the item longer
 		return
 	}
 	e.notices.add(n)

@@ -26,6 +26,9 @@ type want struct {
 	prompt  bool // see prompt.go
 	named   bool // all of it was asked for
 
+	ahead    bool          // its request goes before those of the neighbours
+	patience time.Duration // for which a request waits for a frame that is sent anyway
+
 	part   *decoder
 	source Name // of all its symbols; 0 if there were several
 	begun  Time // the first symbol of this attempt; 0 before it
@@ -69,6 +72,12 @@ func (in *inbox) resting(now Time, key Key) bool {
 	return a != nil && now < a.retry
 }
 
+// wasAsked reports whether an item arrived after a request for all of it.
+func (in *inbox) wasAsked(key Key) bool {
+	a := in.arrivals.get(key)
+	return a != nil && a.asked
+}
+
 // add returns nil if there is no room. Less urgent wants do not count against it.
 func (in *inbox) add(now Time, key Key, class Class, holder Name) *want {
 	at, same := 0, 0
@@ -80,16 +89,9 @@ func (in *inbox) add(now Time, key Key, class Class, holder Name) *want {
 	if same >= maxWantsOf || at == maxWants {
 		return nil
 	}
-	w := &want{key: key, class: class, since: now, ready: now}
+	w := &want{key: key, class: class, since: now, ready: now, patience: class.patience()}
 	in.wants = slices.Insert(in.wants[:min(len(in.wants), maxWants-1)], at, w)
 	return w
-}
-
-func (w *want) patience() time.Duration {
-	if w.prompt {
-		return 0
-	}
-	return w.class.patience()
 }
 
 func (w *want) holder() Name {
@@ -229,11 +231,15 @@ func (in *inbox) foremost() (list []*want) {
 func (in *inbox) due(last Class, near *neighbours, t timing) Time {
 	at := never
 	for _, w := range in.foremost() {
+		spread := t.window
+		if w.ahead {
+			spread = t.slot
+		}
 		if w.class <= last {
-			at = min(at, w.readyAt(near)+w.patience())
+			at = min(at, w.readyAt(near)+w.patience+spread/1024*time.Duration(in.jitter))
 		}
 	}
-	return at + t.window/1024*time.Duration(in.jitter)
+	return at
 }
 
 // suspect reports whether an item failed before. One false symbol spoils a body, so it

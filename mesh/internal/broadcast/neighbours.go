@@ -28,6 +28,7 @@ type neighbour struct {
 	delivery  deliveryRatio // of its frames to this node
 	grades    bool          // it states the grades of its links, and elects relays by them
 	archive   bool
+	patient   bool // its last frame had flagPatient
 	silence   silence
 	talks     bool // it knows the records of talk
 	stream    stream
@@ -184,6 +185,12 @@ func (t *neighbours) beyond(sender *neighbour) []Name {
 // must not enter the order of relays, on which all nodes have to agree.
 func (t *neighbours) triesDirect(from, to *neighbour) bool {
 	return t.loaded && max(from.met, to.met) > t.newFrom && from.reaches(to)
+}
+
+// hearsAllWell reports whether a neighbour has good links from this node and from all its other neighbours.
+func (t *neighbours) hearsAllWell(n *neighbour) bool {
+	weak := func(o *neighbour) bool { return t.between(o, n) > good.transmissions() }
+	return t.outbound(n) == good.transmissions() && !slices.ContainsFunc(t.all, weak)
 }
 
 // hidden reports whether a neighbour hears a node that this one does not.

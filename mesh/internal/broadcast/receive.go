@@ -89,6 +89,7 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n.interval = interval
 	n.grades = h.flags&flagGrades != 0
 	n.archive = h.flags&flagArchive != 0
+	n.patient = h.flags&flagPatient != 0
 	n.talks = h.flags&flagTalks != 0
 	n.fetching = h.fetching
 	for class := range Classes {
@@ -165,7 +166,9 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 			return nil
 		}
 		w.passive = e.cfg.Packet != nil
-		w.prompt = e.prompt(now, class)
+		w.prompt = e.asksPromptly(now, class)
+		w.ahead = w.prompt && e.brought(e.freshMessages(now))
+		w.patience = e.requestWait(now, class)
 	}
 	if class != Live && class != Large && (!n.covered || class == Urgent) && !e.barred(class) {
 		w.passive = false
@@ -279,12 +282,13 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 		}
 	}
 	it, ok := e.offered(q.key, r.class, n.name)
+	wait := e.answerWait(now, n, r.class, len(r.requests))
 	onlyHolder := r.to == 0 && e.cfg.Packet == nil && n.hearsOnly(e.cfg.Self)
 	sendsFile := func(j *job) bool { return j.Class == File && j.since < now } // a later file has to wait for its request
 	switch {
 	case ok && onlyHolder && (it.Class != File || !slices.ContainsFunc(e.out.jobs, sendsFile)):
 		unheard := e.seq - uint16(len(e.pacer.sizes)) // a search does not say which frames have arrived
-		e.queueRequested(now, n, it, q, unheard)
+		e.queueRequested(now, n, it, q, unheard, 0)
 	case ok && r.to == 0:
 		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: n.name, left: 1, due: now + e.backoff(t)})
 	case ok && e.cfg.Packet != nil: // only our last frame can have crossed the request
@@ -292,16 +296,21 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 			e.out.request(now, it, n.name, q.missing, e.seq-1, t.frame+t.slot)
 		}
 	case ok:
-		e.queueRequested(now, n, it, q, r.seq)
+		e.queueRequested(now, n, it, q, r.seq, wait)
 	case r.class == File:
 		e.host.Relay(q.key, len(e.near.beyond(n)) > 0)
 	case r.class < setCount:
-		e.tellPurged(n, q.key, r.class, now+t.slot+e.backoff(t))
+		e.tellPurged(n, q.key, r.class, now+t.slot+e.backoff(t)+wait)
 	}
 }
 
 // queueRequested serves a request on an IP channel. The neighbour made it after the frame heard.
-func (e *Engine) queueRequested(now Time, n *neighbour, it Item, q request, heard uint16) {
+// The answer may wait so long for a frame, unless it is due earlier for somebody else.
+func (e *Engine) queueRequested(now Time, n *neighbour, it Item, q request, heard uint16, wait time.Duration) {
+	due := now + wait
+	if j := e.out.find(it.Key); j != nil {
+		due = min(due, j.due)
+	}
 	if now < n.repair.Ready(3*repairBurst) {
 		it.Queue = max(it.Queue, File)
 	}
@@ -311,6 +320,9 @@ func (e *Engine) queueRequested(now Time, n *neighbour, it Item, q request, hear
 		inFlight = 4 * rtt
 	}
 	e.out.request(now, it, n.name, q.missing, heard, inFlight)
+	if j := e.out.find(it.Key); j != nil && wait > 0 && it.Class.rides() {
+		j.due = due
+	}
 }
 
 // backoff is this node's place in the window until its next frame.

@@ -13,6 +13,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 	t := e.timing()
 	n.digest[class] = theirs
 	if theirs == s.digest {
+		c.delayed = 0
 		e.out.served(func(j *job) bool { return j.Class == class }, func(name Name) bool { return name == n.name })
 		for _, key := range e.custody.open(class, n.name) {
 			e.carried(n, class, key)
@@ -22,6 +23,9 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 	}
 	flux := s.inFlux(now, e.in.keysOf(class))
 	if !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
+		return
+	}
+	if e.awaitsRepairs(now, n, class) {
 		return
 	}
 	if e.premature(now, class) {
@@ -37,7 +41,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		first.sums = 4 * fewSums
 	case class == Receipt && !e.settled(now, n):
 		return
-	case e.patience(now, class) > 0:
+	case class.patience() > 0 && !e.asksPromptly(now, class):
 		first.ready, first.due = max(first.ready, c.opened+3*class.patience()), never
 	default:
 		first.due += t.frame // the second copy of a lost frame may be on its way
@@ -89,7 +93,9 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 		}
 		diff := n.digest[class] ^ s.digest
 		flux := s.inFlux(now, e.in.keysOf(class))
-		if st.opening && (e.cfg.Packet == nil && e.premature(now, class) || flux.reduce(diff) == 0) {
+		early := st.opening && e.cfg.Packet == nil && (e.premature(now, class) || e.awaitsRepairs(now, n, class))
+		explained := st.opening && flux.reduce(diff) == 0
+		if early || explained {
 			continue
 		}
 		r := s.describe(st.span, st.sums, e.mostKeys())
@@ -138,7 +144,7 @@ func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
 			e.carried(n, r.class, key)
 		}
 	}
-	due := now + e.patience(now, r.class)/4
+	due := now + max(e.patience(now, r.class)/4, e.answerWait(now, n, r.class, len(onlyHere)))
 	e.rand.Shuffle(len(onlyHere), func(i, j int) { onlyHere[i], onlyHere[j] = onlyHere[j], onlyHere[i] }) // it may refuse some for good
 	slices.SortStableFunc(onlyHere, func(a, b Key) int { return int(s.items[b].Rank) - int(s.items[a].Rank) })
 	for _, key := range onlyHere[:min(len(onlyHere), maxWantsOf)] {

@@ -238,12 +238,16 @@ func (e *Engine) feedbackDue() Time {
 func (e *Engine) fillData(now Time, b *builder, turn bool) {
 	slot := e.timing().slot
 	small := false
+	hurried := e.hurried(now)
 	rider := Receipt
 	if now < e.pressed() {
 		rider = Mail
 	}
 	for _, j := range e.out.order(now, now >= e.pacer.own) {
 		if j.ready > now || j.Queue > e.lastClass(now) || e.talk.pause.holds(now, j.Queue) || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
+			continue
+		}
+		if hurried && j.Class.rides() && j.due > now {
 			continue
 		}
 		if b.payload[Urgent] > 0 && j.Queue > Urgent && j.asker != 0 {
@@ -352,6 +356,9 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	if e.cfg.Listener != nil {
 		flags |= flagTalks
 	}
+	if b.asks && e.patient(now) {
+		flags |= flagPatient
+	}
 	busy := e.out.busy(now)
 	if busy != 0 && e.pacer.flight > echoEvery {
 		flags |= flagEchoWanted
@@ -383,6 +390,7 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 		e.meter.used(now, size, b.payload)
 	}
 	e.listReceipts(now)
+	e.nameRiders()
 	e.in.jitter = e.rand.Int64N(1024)
 	return b.buf
 }

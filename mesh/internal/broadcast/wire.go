@@ -22,6 +22,7 @@ const (
 	flagRedundant  = 1 << 3 // sent by every method of the medium, as the answers should be
 	flagTalks      = 1 << 4 // the sender knows the records of talk
 	flagGrades     = 1 << 5 // the sender grades its links: a list without GRADES has only good ones
+	flagPatient    = 1 << 6 // the answers about positions and receipts may wait for a frame that is sent anyway
 )
 
 var errMalformed = errors.New("broadcast: malformed frame")
@@ -213,6 +214,7 @@ type builder struct {
 
 	packet, signed bool
 	acknowledges   bool // it says that a message is held
+	asks           bool // it holds a request or a comparison
 	talk           bool // it holds records of talk only
 }
 
@@ -254,6 +256,7 @@ func (b *builder) add(r record) bool {
 	b.buf = append(b.buf, byte(r.kind)<<3|byte(r.class))
 	b.buf = append(binary.AppendUvarint(b.buf, uint64(len(body))), body...)
 	b.payload.count(&r)
+	b.asks = b.asks || r.kind == kindWant || r.kind == kindSums || r.kind == kindList
 	b.acknowledges = b.acknowledges || r.kind == kindHave && r.class <= Mail
 	return true
 }

@@ -32,7 +32,8 @@ type world struct {
 	now     Time
 	all     []*station
 	apart   func(a, b int) bool
-	deaf    func(from, to int) bool // only redundant frames pass
+	deaf    func(from, to int) bool       // only redundant frames pass
+	sending func(s *station, beacon Time) // sees each frame, and when its sender's beacon was due
 	medium  *halfduplex.Channel[queued]
 	bodies  map[Key][]byte
 	keys    map[string]Key // by the start of the body
@@ -41,25 +42,27 @@ type world struct {
 	air, longestWait time.Duration
 	bytes            [kinds]int
 	frames           int
-	flashes          map[Key]bool // the items with Confirm
-	redundant        []Time       // when such frames were sent
+	flashes          map[Key]bool  // the items with Confirm
+	replaces         map[Key][]Key // the earlier positions of a series
+	redundant        []Time        // when such frames were sent
 	log              hash.Hash
 }
 
 // A station is an engine with a host in memory.
 type station struct {
 	*Engine
-	w       *world
-	index   int
-	alarm   Time
-	polls   int
-	got     map[Key]Time
-	purged  map[Key]bool
-	carried map[Key][]Name
-	refuses func(Key) bool
-	lies    bool
-	modem   *air.Station
-	silent  Time // until when
+	w        *world
+	index    int
+	alarm    Time
+	polls    int
+	got      map[Key]Time
+	purged   map[Key]bool
+	replaced map[Key]bool // by a later position
+	carried  map[Key][]Name
+	refuses  func(Key) bool
+	lies     bool
+	modem    *air.Station
+	silent   Time // until when
 }
 
 type queued struct {
@@ -73,10 +76,11 @@ func newWorld(t testing.TB, r radio, seed uint64) *world {
 		r.frame = 1318
 	}
 	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, keys: map[string]Key{}, flashes: map[Key]bool{}, log: sha256.New()}
+	w.replaces = map[Key][]Key{}
 	w.channel = air.New(air.Config{})
 	w.medium = w.newMedium()
 	for i := range r.nodes {
-		s := &station{w: w, index: i, alarm: never, got: map[Key]Time{}, purged: map[Key]bool{}, carried: map[Key][]Name{}}
+		s := &station{w: w, index: i, alarm: never, got: map[Key]Time{}, purged: map[Key]bool{}, replaced: map[Key]bool{}, carried: map[Key][]Name{}}
 		s.Engine = New(0, Config{Self: Name(w.rand.Uint32() | 1), FrameSize: r.frame, Overhead: testOverhead, Rate: int64(r.bps / 8), Rand: rand.NewPCG(seed, uint64(i+1)), Host: s})
 		w.all = append(w.all, s)
 		w.after(0, s.poll)
@@ -147,6 +151,7 @@ func (s *station) poll() {
 		if s.polls++; s.polls > 5000+int(w.now/(5*time.Millisecond)) || s.modem != nil && s.polls > 2000+2*int(w.now/time.Second) {
 			w.t.Fatalf("station %d polls in a busy loop at %v", s.index, w.now)
 		}
+		beacon := s.beacon
 		frame, next := s.Poll(w.now)
 		if frame == nil {
 			if next < s.alarm {
@@ -166,6 +171,9 @@ func (s *station) poll() {
 		if s.modem != nil {
 			s.sendPacket(frame)
 			continue
+		}
+		if w.sending != nil {
+			w.sending(s, beacon)
 		}
 		_, records, _ := parse(frame)
 		for _, r := range records {
@@ -197,7 +205,7 @@ func (w *world) invent(key Key, class Class, size int) Item {
 
 func (s *station) write(class Class, size int) Key {
 	it := s.w.invent(Key(s.w.rand.Uint64()), class, size)
-	it.Own, s.got[it.Key] = true, s.w.now
+	it.Own, it.Local, s.got[it.Key] = true, true, s.w.now
 	s.Add(s.w.now, it)
 	s.w.after(0, s.poll)
 	return it.Key
@@ -232,7 +240,7 @@ func (s *station) share(size int) (keys []Key) {
 }
 
 func (s *station) Wants(key Key, _ Class) bool {
-	return !s.has(key) && !s.purged[key] && (s.refuses == nil || !s.refuses(key))
+	return !s.has(key) && !s.purged[key] && !s.replaced[key] && (s.refuses == nil || !s.refuses(key))
 }
 
 func (s *station) Piece(key Key, _ Name) (Item, bool) {
@@ -253,7 +261,11 @@ func (s *station) Deliver(_ Name, _ bool, key Key, class Class, c Content) bool 
 	}
 	s.w.after(10*time.Millisecond, func() { // the disk
 		s.got[key] = s.w.now
-		s.Add(s.w.now, Item{Key: key, Size: uint32(len(c.Body)), Class: class, Queue: class, Confirm: s.w.flashes[key]})
+		s.Add(s.w.now, Item{Key: key, Size: uint32(len(c.Body)), Class: class, Queue: class, Confirm: s.w.flashes[key], Awaited: s.w.flashes[key]})
+		for _, old := range s.w.replaces[key] {
+			s.replaced[old] = true
+			s.Remove(s.w.now, old)
+		}
 		s.poll()
 	})
 	return true
