@@ -13,6 +13,7 @@ const (
 	BusyPositions  = 8  // replaces Positions while mail backs up
 	Receipts       = 3
 	UrgentReceipts = 30 // for FLASH and IMMEDIATE, while the channel has room
+	RoutineTallies = 1  // of Receipts, for one room while its tallies are less than 45 s apart
 )
 
 // Shares of end-to-end repair.

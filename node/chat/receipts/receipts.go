@@ -406,6 +406,7 @@ func New(own history.Owner, below epochs.Parts) *Receipts {
 	rc.urgent = map[identity.Conversation]bool{}
 	rc.radioWaits = &radioWaits{below.Epochs, map[author]<-chan struct{}{}}
 	rc.tallies.radioWaits = rc.radioWaits
+	rc.tallies.sent = map[identity.Conversation]time.Duration{}
 	rc.tallies.cost, rc.tallies.activity = &rc.cost, rc.activity
 	return rc
 }

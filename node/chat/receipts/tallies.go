@@ -62,7 +62,8 @@ type tallies struct {
 	activity   *activity
 	radioWaits *radioWaits
 
-	due map[identity.Conversation]time.Duration // per room, when its pending tally is due, by Clock.Elapsed
+	due  map[identity.Conversation]time.Duration // per room, when its pending tally is due, by Clock.Elapsed
+	sent map[identity.Conversation]time.Duration // per room, when the last tally went, while that delays the next
 	// staged holds the pending tallies with the uncommitted changes of the transaction in tx.
 	staged map[identity.Conversation]pendingTally
 	tx     *history.Tx
@@ -117,7 +118,10 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	least := ts.Cfg.ReceiptDelay
 	// On a slow ("thin") channel, an urgent message is confirmed without the minimum delay. The
 	// author's node waits for this receipt, and the channel's pacing batches receipts anyway.
-	if n.Prec >= bundle.Immediate && ts.below.Epochs.PathIn(info.ID).Scarce() {
+	switch path := ts.below.Epochs.PathIn(info.ID); {
+	case n.Prec < bundle.Immediate:
+		least = max(least, ts.spacingLeft(info.Group, path))
+	case path.Scarce():
 		least = 0
 	}
 	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })

@@ -175,6 +175,7 @@ func (ts *tallies) settle(c identity.Conversation, r *round) {
 		r.err = ts.below.Recs.PutRecord(owedName(c), nil)
 		if r.err == nil {
 			delete(ts.due, c)
+			ts.noteSent(c)
 		}
 	}
 	if r.err != nil {

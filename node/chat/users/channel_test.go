@@ -200,6 +200,42 @@ func TestReceiptsKeepToTheirShareOfAChannel(t *testing.T) {
 	})
 }
 
+func TestRoutineTalliesOfABusyRoomAreSpaced(t *testing.T) {
+	inSquad(t, 8, func(t *testing.T, q *squad) {
+		q.create(false, "BCDEFGH")
+		q.settle()
+		q.onChannel(64_000)
+		// confirmedWithin sends a text that only B gets, and reports whether B confirms it in time.
+		confirmedWithin := func(p bundle.Precedence, d time.Duration, meanwhile func()) bool {
+			m := must(q.one("A").session().Send(t.Context(), chat.Draft{To: q.in, Text: "report", Precedence: p}))
+			give(q.a, q.b)
+			q.rest(d)
+			meanwhile()
+			give(q.b, q.a)
+			q.rest(100 * time.Millisecond)
+			return q.one("A").message(m.ID).Delivered == 1
+		}
+		q.rest(5 * time.Minute)
+		for _, step := range []struct {
+			what       string
+			precedence bundle.Precedence
+			within     time.Duration
+			meanwhile  func()
+			want       bool
+		}{
+			{"the first text after a pause", bundle.Routine, 20 * time.Second, func() {}, true},
+			{"the next text", bundle.Routine, 25 * time.Second, func() {}, false},
+			{"a FLASH", bundle.Flash, 4 * time.Second, func() {}, true},
+			{"a text after it", bundle.Routine, 65 * time.Second, func() {}, true},
+			{"a text before a logout", bundle.Routine, 2 * time.Second, func() { q.b.svc.Lock(q.one("B").user.id) }, true},
+		} {
+			if got := confirmedWithin(step.precedence, step.within, step.meanwhile); got != step.want {
+				t.Errorf("%s: confirmed within %v = %v, want %v", step.what, step.within, got, step.want)
+			}
+		}
+	})
+}
+
 func TestReceiptsThatWaitForAirtimeGoAtLogout(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		q.create(false, "BC")

@@ -64,7 +64,10 @@ const lastReceiptsWithin = time.Second
 // lastReceipts sends what waits only for airtime. It would otherwise wait for the next login.
 func (s *Service) lastReceipts(u *Session) {
 	gathered := false
-	u.withReceipts(func(rc *receipts.Receipts) { gathered = rc.EndRadioWaits() })
+	u.withReceipts(func(rc *receipts.Receipts) {
+		gathered = rc.EndRadioWaits()
+		rc.EndSpacing()
+	})
 	if gathered || s.cfg.PathTo(paths.Reader{}).Scarce() {
 		ctx, done := context.WithTimeout(context.Background(), lastReceiptsWithin)
 		defer done()
