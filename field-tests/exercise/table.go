@@ -31,11 +31,11 @@ var (
 // Table lists the runs.
 var Table = []Row{
 	{"256k", plan(wideband, 8, 0, true, false), 100, 10, false},
-	{"64k-plain", plan(vhf, 8, 0, false, false), 100, 10, false},
+	{"64k-plain", plan(vhf, 8, 0, false, false), 100, 8, false},
 	{"64k", plan(vhf, 8, 0, true, false), 100, 35, true},
 	{"64k-chain", plan(vhf, 5, 1, true, false), 100, 60, false},
 	{"64k-thirty", plan(vhf, 30, 0, false, false), 100, 40, false},
-	{"9k6-plain", plan(narrowband, 8, 0, false, false), 100, 40, true},
+	{"9k6-plain", plan(narrowband, 8, 0, false, false), 100, 37, true},
 	{"9k6-tak", plan(narrowband, 6, 0, false, true), 100, 45, false},
 	{"9k6", plan(narrowband, 8, 0, true, false), 95, 90, false},
 	{"64k-collisions", plan(contended, 8, 0, true, false), 100, 50, false},

@@ -1,6 +1,7 @@
 package week
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -107,8 +108,17 @@ func TestNetSeeds(t *testing.T) {
 type companyCase struct {
 	exercise.Company
 	long bool
-	// teamAir is the most airtime of the last net, in per cent, while the teams talk among themselves.
-	teamAir float64
+}
+
+// maxTeamAir is the most airtime of the slow net, in per cent, while the teams talk among themselves.
+// That is measured from three minutes after power-on.
+const maxTeamAir = 10
+
+// teamAirExceptions raises that limit for single cases.
+var teamAirExceptions = map[string]float64{
+	// The absent reader may be listening on the slow net in radio silence, and could not ask for a repair
+	// there. So the bridge node sends its own twelve texts, each twice, and its positions: 6.5 % of the net.
+	"staff-off": 12,
 }
 
 func companyCases() map[string]companyCase {
@@ -122,17 +132,11 @@ func companyCases() map[string]companyCase {
 	alpha := exercise.Net{Name: "alpha", Radio: platoon, Nodes: []int{0, 1, 2}, Team: true}
 	bravo := exercise.Net{Name: "bravo", Radio: platoon, Nodes: []int{3, 4, 5}, Team: true}
 	staff := exercise.Net{Name: "staff", Nodes: []int{0, 1, 2, 3}, Team: true}
-	// Receipts from the first minute cross the command net for up to five. They are not the teams' talk.
-	company24 := exercise.Company24()
-	company24.Idle = 9 * time.Minute
 	return map[string]companyCase{
-		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false, 10},
-		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false, 15},
-		"company24":   {company24, true, 10},
-		// Three minutes after power-on, those receipts may add half to the teams' share.
-		"company24-early": {exercise.Company24(), true, 15},
-		// No radio has heard the absent node, so the bridge node sends its own part of the staff's mail.
-		"staff-off": {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false, 16},
+		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false},
+		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false},
+		"company24":   {exercise.Company24(), true},
+		"staff-off":   {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false},
 	}
 }
 
@@ -145,8 +149,8 @@ func TestCompany(t *testing.T) {
 		case name == only:
 			result := playCompany(t, c.Company)
 			fmt.Printf("%s: %v\n", name, result)
-			if air := result.TeamAir[len(c.Nets)-1]; air > c.teamAir {
-				t.Errorf("the teams take %.1f %% of the slow net, want at most %.0f", air, c.teamAir)
+			if air, most := result.TeamAir[len(c.Nets)-1], cmp.Or(teamAirExceptions[name], maxTeamAir); air > most {
+				t.Errorf("the teams take %.1f %% of the slow net, want at most %.0f", air, most)
 			}
 			if err := result.CheckPositions(); err != nil {
 				t.Error(err)
