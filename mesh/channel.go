@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/step"
+	"outrider/mesh/internal/watch"
 	"outrider/mesh/routing"
 )
 
@@ -70,11 +71,11 @@ func channelClass(idx *index.Index, slot uint32, e *index.Entry) broadcast.Class
 }
 
 // channelItem describes an entry, and reports whether channels may offer it.
-func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
+func channelItem(idx *index.Index, tags *watch.List, slot uint32) (broadcast.Item, bool) {
 	e := idx.Entry(slot)
 	it := broadcast.Item{
 		Key: broadcast.Key(idx.Short(e.ID)), Size: e.Size + link.FrameOverhead, Class: channelClass(idx, slot, e),
-		Rank: 2 * uint8(e.Served()), Own: idx.Originates(e) && e.Replicas == 0, Local: e.Is(index.FlagOwn), Order: e.Seq,
+		Rank: 2 * uint8(e.Served()), Own: idx.Originates(e) && e.Replicas == 0, Order: e.Seq,
 	}
 	it.Queue = it.Class
 	if e.Is(index.FlagDemoted) {
@@ -84,7 +85,9 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 		it.Queue = broadcast.Large // a key that is made ahead, or forwarded to an archive: no reader waits for it
 	}
 	it.Confirm = it.Class == broadcast.Urgent && e.Kind != uint8(bundle.KindControl) && !idx.Flagged(slot, bundle.FlagLive)
-	it.Awaited = it.Confirm && (it.Local || e.Served() == bundle.Flash)
+	// Repair notes have the flag of receipts too, but a reader is waiting for them. They go to another device's tag.
+	it.Reply = it.Class == broadcast.Receipt && e.Is(index.FlagOwn) && tags.Watched(e.Tag)
+	it.Awaited = it.Confirm && (e.Is(index.FlagOwn) || e.Served() == bundle.Flash)
 	if it.Class == broadcast.Control && e.Size < 1024 {
 		it.Rank++ // reading takes certificates; the larger prekeys are for writing
 	}
@@ -95,7 +98,7 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 }
 
 // channelUpdate sums up a step for the channels.
-func channelUpdate(idx *index.Index, in Input, resalted bool) (n step.ChannelUpdate, ok bool) {
+func channelUpdate(idx *index.Index, tags *watch.List, in Input, resalted bool) (n step.ChannelUpdate, ok bool) {
 	switch in := in.(type) {
 	case channelsChanged:
 		resalted = in.by > 0
@@ -107,7 +110,7 @@ func channelUpdate(idx *index.Index, in Input, resalted bool) (n step.ChannelUpd
 	n.Reset = resalted
 	if n.Reset {
 		for slot := range idx.All() {
-			if it, offered := channelItem(idx, slot); offered {
+			if it, offered := channelItem(idx, tags, slot); offered {
 				n.All = append(n.All, it)
 			}
 		}
@@ -119,7 +122,7 @@ func channelUpdate(idx *index.Index, in Input, resalted bool) (n step.ChannelUpd
 			if e.State == index.Purging {
 				continue
 			}
-			c.Item, c.Offered = channelItem(idx, slot)
+			c.Item, c.Offered = channelItem(idx, tags, slot)
 			c.Purged, n.Pieces = e.State == index.Purged, n.Pieces || e.Is(index.FlagArchive) && e.State == index.Purged
 		}
 		n.Changes = append(n.Changes, c)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
 )
 
 func (r *radioNode) sendUrgent(frame []byte) error {
@@ -42,6 +43,7 @@ func TestTheReceiptOfAReaderWhoOpensAFlashLateIsPrompt(t *testing.T) {
 		e := newEther(t)
 		e.bps, e.loss = 9600, 0
 		author, reader := e.start(1), e.start(2)
+		reader.Watch([]identity.Tag{tagOf(9)}, nil)
 		flash, _ := makeBundle(t, tagOf(9), 1, 300, bundle.Flash)
 		submit(t, author.testNode, flash)
 		e.soon("the FLASH arrives", func() bool { return reader.store.Holds(flash.ID()) })

@@ -64,7 +64,7 @@ func (m *Machine) Step(now Time, in Input) []Output {
 	m.dispatch(in)
 	m.flush()
 	if m.channels > 0 {
-		if update, ok := channelUpdate(m.idx, in, salt != m.env.Config.Salt); ok {
+		if update, ok := channelUpdate(m.idx, m.tags, in, salt != m.env.Config.Salt); ok {
 			m.env.Emit(update)
 		}
 	}

@@ -40,7 +40,6 @@ type comparer struct {
 	quiet     Time // until when a comparison is under way, ours or an overheard one
 	opened    Time // by this node
 	last      Time // by any
-	delayed   Time // since when a difference has been left to repairs; 0 if none is
 }
 
 func (c *comparer) standing(diff uint32, flux basis) *standing {
@@ -67,7 +66,6 @@ func (c *comparer) open(now Time, diff uint32, flux basis, t timing) bool {
 	}
 	s.next, s.tries = now+min(t.rtt<<s.tries, t.rarely), min(s.tries+1, 14)
 	c.opened = now
-	c.delayed = 0
 	c.last = now
 	c.quiet = now + t.rtt
 	return s.tries <= 3

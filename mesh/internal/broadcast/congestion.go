@@ -163,13 +163,8 @@ func (e *Engine) SetFanout(copies int, pathRate int64) {
 	m.copies = copies
 }
 
-// maxProbeDoublings bounds how much rarer packet pairs become while they confirm the estimate.
-const maxProbeDoublings = 2
-
 // probePeriod is the time without a sample after which a node sends a packet pair.
-func (e *Engine) probePeriod() time.Duration {
-	return max(30*time.Second, 150*e.timing().frame) << min(e.meter.steady, maxProbeDoublings)
-}
+func (e *Engine) probePeriod() time.Duration { return max(30*time.Second, 150*e.timing().frame) }
 
 // echoed notes that a neighbour was told, by us or by another node.
 func (e *Engine) echoed(now Time, to Name) {

@@ -85,10 +85,10 @@ type Item struct {
 	Queue Class // the class that it is sent with here
 	Rank  uint8 // within the queue; the higher goes first
 	Own   bool  // made on this node, and no neighbour has confirmed custody
-	Local bool  // submitted on this node; a bridge or gateway also treats others' items as Own
+	Reply bool  // a receipt that this node has made in one of its conversations
 	// Confirm marks a FLASH or IMMEDIATE message, which is repeated until the neighbours confirm it.
 	Confirm bool
-	// Awaited marks such a message if its receipts matter for as long as it is held. Others may be
+	// Awaited marks such a message if even its late receipts are hurried. Others may be
 	// changes of a room, which stay when all have them.
 	Awaited bool
 	// Order rises with each item that the host stores.

@@ -109,6 +109,7 @@ func (e *Engine) Reset(now Time, items []Item) {
 	for _, it := range items {
 		e.hold(now, it)
 	}
+	e.receipts.rekey(items)
 	e.requeue(now, items)
 	e.repeatAlarms(now, items)
 	e.pushAgain(now, items, pushes)
@@ -162,7 +163,7 @@ func (e *Engine) Add(now Time, it Item) {
 	e.active = now
 	if it.Confirm && it.Queue == Urgent {
 		e.yieldToUrgent(now)
-		e.expectReceipts(now, it.Key)
+		e.expectReceipts(now, it)
 	}
 	// Whoever is there after a hold, or has been switched on and not been heard yet.
 	if e.gate.held && it.Own && it.Class <= Mail || len(e.near.all) == 0 && it.alarming() {
@@ -179,7 +180,7 @@ func (e *Engine) Add(now Time, it Item) {
 	case it.Own && it.Class == Live:
 		e.push(now, it, everybody, 200*time.Millisecond) // for the purge of the one before, if it needs one
 	case it.Own:
-		e.push(now, it, everybody, e.ownWait(now, it))
+		e.push(now, it, everybody, e.pushWait(now, it))
 	case it.Queue == Urgent:
 		e.push(now, it, everybody, e.within(t.window))
 	default: // it came over a link, which the neighbours may share
@@ -239,7 +240,9 @@ func (e *Engine) copies(now Time, it Item, targets int) int {
 	}
 	// The neighbours do not expect the late receipt of an urgent message, and would be slow to ask for it.
 	lateReceipt := class == Receipt && e.lateReceipt(now, it)
-	if (class == Control || lateReceipt) && loss*targets >= likelyLoss && e.spare(now) {
+	// A node in radio silence cannot ask, and no later comparison brings it a position.
+	unaskable := class == Live && e.near.mayListenSilently(now)
+	if (class == Control || lateReceipt || unaskable) && loss*targets >= likelyLoss && e.spare(now) {
 		return 1
 	}
 	return 0

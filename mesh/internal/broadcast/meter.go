@@ -26,7 +26,6 @@ type meter struct {
 	rate     int64
 	samples  [7]int64 // the latest first
 	fresh    int      // samples since the last long pause
-	steady   int      // samples in a row that were within steadyPercent of the estimate
 	sampled  Time
 	arrived  Time // the last frame, of any sender
 
@@ -57,8 +56,6 @@ const (
 
 const (
 	smallestFullFrame = 640 // bytes, unless the medium carries less
-
-	steadyPercent = 25 // by which samples of an unchanged rate may differ from it
 
 	minKeying  = 10 * time.Millisecond // less cannot be told from jitter
 	lossUnit   = 100_000
@@ -125,7 +122,6 @@ func (m *meter) sampleShort(size int, gap time.Duration) {
 
 func (m *meter) adopt(rate int64) {
 	m.rate, m.fresh = min(max(rate, minRate), maxRate), 0
-	m.steady = 0
 	for i := range m.samples {
 		m.samples[i] = m.rate
 	}
@@ -139,10 +135,6 @@ func (m *meter) sample(now Time, size int, gap time.Duration) {
 	m.samples[0] = min(max(int64(size+m.overhead)*int64(time.Second)/int64(max(gap, 1)), minRate), maxRate)
 	if now-m.sampled > loadWindow {
 		m.fresh = 0
-	}
-	m.steady++
-	if m.differs(m.samples[0], steadyPercent) {
-		m.steady = 0
 	}
 	maySpanSlots := m.slots.seen(now) && gap < 2*slotJitter
 	if best := slices.Max(m.samples[:3]); best < m.rate/3 && !maySpanSlots {

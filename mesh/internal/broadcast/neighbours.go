@@ -48,8 +48,9 @@ type neighbour struct {
 	busy     [Classes]Time // until when it has more of a class to send
 	fetching uint8
 	digest   [setCount]uint32
-	asked    Time // its last request or comparison
-	echoed   Time // until when it needs no further echo
+	delayed  [setCount]Time // since when a difference has been left to repairs; 0 if none is
+	asked    Time           // its last request or comparison
+	echoed   Time           // until when it needs no further echo
 
 	repair, compares, echoes, purges limit.Bucket // what it can make us do
 }
@@ -108,7 +109,8 @@ type neighbours struct {
 	due    Time         // when the list needs a frame of its own
 	repeat int          // how many more frames should carry it
 	told   Time
-	turn   int // where a partial list goes on
+	turn   int    // where a partial list goes on
+	lost   []Time // when contacts have timed out, the oldest first; each new neighbour makes up for one
 
 	loaded  bool // this node sees a backlog, or a load of loadedFrom
 	newFrom Time // contacts that began after it are new
@@ -134,6 +136,7 @@ func (t *neighbours) add(now Time, name Name) *neighbour {
 		}
 		t.remove(t.all[i])
 	}
+	t.lost = t.lost[:max(len(t.lost)-1, 0)]
 	i, _ := t.search(name)
 	t.all = slices.Insert(t.all, i, &neighbour{name: name, met: now, since: now, asked: -never, stream: newStream(), hears: map[Name]listing{}})
 	return t.all[i]
@@ -142,6 +145,20 @@ func (t *neighbours) add(now Time, name Name) *neighbour {
 func (t *neighbours) remove(n *neighbour) {
 	t.all = slices.DeleteFunc(t.all, func(o *neighbour) bool { return o == n })
 	t.tell(never)
+}
+
+// listenTime is how long a neighbour that has fallen silent is taken to be still listening.
+const listenTime = time.Hour
+
+// timedOut notes that a contact has ended in silence.
+func (t *neighbours) timedOut(now Time) {
+	t.lost = append(t.lost[max(0, len(t.lost)+1-maxNeighbours):], now)
+}
+
+// mayListenSilently reports whether a node may hear this one without being heard, as in radio silence.
+func (t *neighbours) mayListenSilently(now Time) bool {
+	lostLately := len(t.lost) > 0 && now-t.lost[len(t.lost)-1] < listenTime
+	return lostLately || slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.silent(now) || !n.confirmed })
 }
 
 func (t *neighbours) tell(by Time) { t.due, t.repeat = min(t.due, by), 2 }

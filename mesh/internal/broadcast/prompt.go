@@ -13,31 +13,56 @@ import (
 const (
 	// minPromptTime allows for the readers' nodes, which send a receipt within minReceiptWait.
 	minPromptTime = 10 * minReceiptWait
-	maxUnlisted   = 64 // further receipts are left to reconciliation
+	// awaitTime is how long an author is taken to watch for a reader who is late. An absent one would
+	// otherwise cost airtime for the whole life of a message.
+	awaitTime   = time.Hour
+	maxUnlisted = 64 // further receipts are left to reconciliation
 )
 
 // promptReceipts is the state of that.
 type promptReceipts struct {
 	since, until Time
-	unlisted     []Key          // pushed since the last list
-	openedUntil  Time           // see Engine.UrgentOpened
-	messages     []freshMessage // the newest maxFollowUps
+	unlisted     []Key           // pushed since the last list
+	openedUntil  Time            // see Engine.UrgentOpened
+	messages     []urgentMessage // the newest maxFollowUps
 }
 
-// A freshMessage is an urgent message whose receipts are expected until a time.
-type freshMessage struct {
-	key   Key
-	until Time
+// An urgentMessage records when and from whom a FLASH or IMMEDIATE message came.
+type urgentMessage struct {
+	key     Key
+	order   uint64 // see Item.Order
+	came    Time
+	from    Name // 0 if it is this node's, or came by another medium
+	awaited bool // see Item.Awaited
+}
+
+// brought reports whether this node has brought the message to the channel.
+func (m urgentMessage) brought() bool { return m.from == 0 }
+
+// rekey gives the messages the keys that they have after a new network secret.
+func (p *promptReceipts) rekey(items []Item) {
+	for _, it := range items {
+		if !it.Confirm {
+			continue
+		}
+		if i := slices.IndexFunc(p.messages, func(m urgentMessage) bool { return m.order == it.Order }); i >= 0 {
+			p.messages[i].key = it.Key
+		}
+	}
 }
 
 // expectReceipts follows an urgent message.
-func (e *Engine) expectReceipts(now Time, message Key) {
+func (e *Engine) expectReceipts(now Time, it Item) {
 	if now >= e.receipts.until {
 		e.receipts.since = now
 	}
 	e.receipts.until = now + e.promptTime()
-	earlier := e.receipts.messages[max(0, len(e.receipts.messages)+1-maxFollowUps):]
-	e.receipts.messages = append(earlier, freshMessage{message, e.receipts.until})
+	m := urgentMessage{key: it.Key, order: it.Order, came: now, awaited: it.Awaited}
+	if from := e.senderOf(it.Key); from != nil {
+		m.from = from.name
+	}
+	earlier := e.unconfirmed(func(urgentMessage) bool { return true })
+	e.receipts.messages = append(earlier[max(0, len(earlier)+1-maxFollowUps):], m)
 }
 
 // promptTime is how long after an urgent message its receipts may be on their way.
@@ -48,7 +73,7 @@ func (e *Engine) prompt(now Time, class Class) bool {
 	return class == Receipt && now < e.receipts.until
 }
 
-// UrgentOpened tells the engine that a reader on this node is opening an urgent message. That may be
+// UrgentOpened tells the engine that a reader on this node is decrypting an urgent message. That may be
 // long after its arrival, as at a login, and the receipt that follows is no routine one.
 func (e *Engine) UrgentOpened(now Time) { e.receipts.openedUntil = now + e.promptTime() }
 
@@ -57,42 +82,42 @@ func (e *Engine) lateReceipt(now Time, it Item) bool {
 	switch {
 	case it.Class != Receipt || e.prompt(now, Receipt):
 		return false
-	case it.Local:
+	case it.Reply:
 		return now < e.receipts.openedUntil
 	}
-	return len(e.awaitedMessages()) > 0
+	return len(e.awaitedMessages(now)) > 0
 }
 
-// freshMessages lists the urgent messages that have come lately, and that their authors have not purged.
-// An author does so after the last receipt.
-func (e *Engine) freshMessages(now Time) (keys []Key) {
+// unconfirmed lists the urgent messages that match and that their authors have not purged, as they do
+// after the last receipt.
+func (e *Engine) unconfirmed(match func(urgentMessage) bool) (list []urgentMessage) {
 	for _, m := range e.receipts.messages {
-		if now < m.until && e.sets[Urgent].has(m.key) {
-			keys = append(keys, m.key)
+		if match(m) && e.sets[Urgent].has(m.key) {
+			list = append(list, m)
 		}
 	}
-	return keys
+	return list
 }
 
-// awaitedMessages lists the urgent messages whose receipts are awaited however late they come.
-func (e *Engine) awaitedMessages() (keys []Key) {
-	for key, it := range e.sets[Urgent].items {
-		if it.Awaited {
-			keys = append(keys, key)
-		}
-	}
-	return keys
+// freshMessages lists the urgent messages whose receipts may be on their way.
+func (e *Engine) freshMessages(now Time) []urgentMessage {
+	since := now - e.promptTime()
+	return e.unconfirmed(func(m urgentMessage) bool { return m.came > since })
 }
 
-// brought reports whether one of some messages is this node's, or has come by another medium.
-func (e *Engine) brought(messages []Key) bool {
-	return slices.ContainsFunc(messages, func(key Key) bool { return e.senderOf(key) == nil })
+// awaitedMessages lists the urgent messages for which somebody is watching for late receipts too.
+func (e *Engine) awaitedMessages(now Time) []urgentMessage {
+	return e.unconfirmed(func(m urgentMessage) bool { return m.awaited && now-m.came < awaitTime })
 }
 
 // collects reports whether the receipts of some messages may have to pass through this node.
-// They need not if the neighbour that a message came from hears all the others well.
-func (e *Engine) collects(messages []Key) bool {
-	return e.brought(messages) || slices.ContainsFunc(messages, func(key Key) bool { return !e.near.hearsAllWell(e.senderOf(key)) })
+// They need not if the neighbour that a message came from hears all the others well, or has left.
+func (e *Engine) collects(messages []urgentMessage) bool {
+	return slices.ContainsFunc(messages, func(m urgentMessage) bool {
+		from := e.near.get(m.from)
+		relays := from != nil && !e.near.hearsAllWell(from)
+		return m.brought() || relays
+	})
 }
 
 // asksPromptly reports whether this node requests and compares a class as promptly as mail, although it is receipts.
@@ -102,7 +127,7 @@ func (e *Engine) asksPromptly(now Time, class Class) bool {
 
 // patient reports whether the answers to this node's requests may wait for a frame.
 func (e *Engine) patient(now Time) bool {
-	return !e.asksPromptly(now, Receipt) && !e.collects(e.awaitedMessages())
+	return !e.asksPromptly(now, Receipt) && !e.collects(e.awaitedMessages(now))
 }
 
 // patience is Class.patience for traffic that begins now.

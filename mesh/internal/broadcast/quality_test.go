@@ -99,18 +99,31 @@ func (s *station) pushes(from *station) bool {
 	return s.out.find(it.Key) != nil
 }
 
-// meanOfSeeds averages a share of time, which in a single run depends on a few lucky frames.
-func meanOfSeeds(measure func(seed uint64) float64) (mean float64) {
+// overSeeds sums up a share of time, which in a single run depends on a few lucky frames.
+func overSeeds(measure func(seed uint64) float64) (least, mean, most float64) {
 	const seeds = 10
+	least = 100
 	for seed := range uint64(seeds) {
-		mean += measure(seed) / seeds
+		got := measure(seed)
+		least, most = min(least, got), max(most, got)
+		mean += got / seeds
 	}
-	return mean
+	return least, mean, most
+}
+
+func TestALinkThatBeganAsBadMustProveItself(t *testing.T) {
+	d := newDeliveryRatio(100, startFrames)
+	for i, want := range []grade{poor, poor, poor, poor, poor, good} {
+		d.received(uint16(101+i), 2*sec)
+		if d.grade != want {
+			t.Errorf("grade after %d more frames = %d, want %d", i+1, d.grade, want)
+		}
+	}
 }
 
 func TestItemsAreRelayedOnlyInTheWeakDirection(t *testing.T) {
-	relayed := func(from int) float64 {
-		return meanOfSeeds(func(seed uint64) float64 {
+	relayed := func(from int) (least, mean, most float64) {
+		return overSeeds(func(seed uint64) float64 {
 			w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, seed)
 			w.fade(func(from, to int) float64 {
 				if from == 0 && to == 2 {
@@ -122,10 +135,10 @@ func TestItemsAreRelayedOnlyInTheWeakDirection(t *testing.T) {
 			return w.percentOfTime(func() bool { return w.all[1].pushes(w.all[from]) })
 		})
 	}
-	if got := relayed(0); got < 95 {
-		t.Errorf("items are relayed beside the weak direction %.1f %% of the time, want 95 %%", got)
+	if least, mean, _ := relayed(0); mean < 95 || least < 75 {
+		t.Errorf("items are relayed beside the weak direction %.1f %% of the time, and %.1f %% at least; want 95 and 75 %%", mean, least)
 	}
-	if got := relayed(2); got > 5 {
+	if _, _, got := relayed(2); got > 5 {
 		t.Errorf("items are relayed beside the good direction %.1f %% of the time, want 5 %% at most", got)
 	}
 }
@@ -139,14 +152,14 @@ func (s *station) pushesUnderLoad(from *station) bool {
 }
 
 func TestALuckyFrameDoesNotReplaceARelayUnderLoad(t *testing.T) {
-	got := meanOfSeeds(func(seed uint64) float64 {
+	least, mean, _ := overSeeds(func(seed uint64) float64 {
 		w := newWorld(t, radio{nodes: 3, bps: 1_000_000}, seed)
 		w.fade(byDistance(1, .15))
 		w.run(3 * time.Minute)
 		return w.percentOfTime(func() bool { return w.all[1].pushesUnderLoad(w.all[0]) })
 	})
-	if got < 95 {
-		t.Errorf("items are relayed %.1f %% of the time, want 95 %%", got)
+	if mean < 95 || least < 75 {
+		t.Errorf("items are relayed %.1f %% of the time, and %.1f %% at least; want 95 and 75 %%", mean, least)
 	}
 }
 

@@ -167,7 +167,7 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		}
 		w.passive = e.cfg.Packet != nil
 		w.prompt = e.asksPromptly(now, class)
-		w.ahead = w.prompt && e.brought(e.freshMessages(now))
+		w.ahead = w.prompt && slices.ContainsFunc(e.freshMessages(now), urgentMessage.brought)
 		w.patience = e.requestWait(now, class)
 	}
 	if class != Live && class != Large && (!n.covered || class == Urgent) && !e.barred(class) {

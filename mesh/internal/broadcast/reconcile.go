@@ -13,7 +13,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 	t := e.timing()
 	n.digest[class] = theirs
 	if theirs == s.digest {
-		c.delayed = 0
+		n.delayed[class] = 0
 		e.out.served(func(j *job) bool { return j.Class == class }, func(name Name) bool { return name == n.name })
 		for _, key := range e.custody.open(class, n.name) {
 			e.carried(n, class, key)
@@ -106,6 +106,7 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 			continue
 		}
 		c.quiet = now + t.rtt
+		n.delayed[class] = 0
 		if !n.confirmed {
 			n.probes++
 		}

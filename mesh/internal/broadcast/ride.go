@@ -33,11 +33,11 @@ func (c Class) rides() bool { return c == Live || c == Receipt }
 // ride returns how long traffic waits for this node's next frame, given its limit.
 func (e *Engine) ride(now Time, most time.Duration) time.Duration { return min(e.interval(now), most) }
 
-// ownWait is how long the push of one of this node's items waits for a frame. A receipt rides only on the
+// pushWait is how long the push of one of this node's items waits for a frame. A receipt rides only on the
 // node that has made it: the waits would add up, and a bridge cannot tell whether it is urgent.
-func (e *Engine) ownWait(now Time, it Item) time.Duration {
+func (e *Engine) pushWait(now Time, it Item) time.Duration {
 	mayBeUrgent := e.prompt(now, Receipt) || e.lateReceipt(now, it)
-	if it.Class == Receipt && it.Local && !mayBeUrgent {
+	if it.Reply && !mayBeUrgent {
 		return e.ride(now, receiptRide)
 	}
 	return e.patience(now, it.Queue) / 4
@@ -77,11 +77,10 @@ func (e *Engine) awaitsRepairs(now Time, n *neighbour, class Class) bool {
 	if e.cfg.Packet != nil || !class.rides() || !fetching || e.asksPromptly(now, class) {
 		return false
 	}
-	c := &e.comparers[class]
-	if c.delayed == 0 {
-		c.delayed = now
+	if n.delayed[class] == 0 {
+		n.delayed[class] = now
 	}
-	return now-c.delayed < comparisonDelay
+	return now-n.delayed[class] < comparisonDelay
 }
 
 // nameRiders has the next frame name the routine items that were just pushed, unless a hearer does so

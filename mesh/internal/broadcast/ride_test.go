@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 // everyday is what a unit's everyday traffic has cost, and how long it took.
@@ -109,23 +111,32 @@ func median(d []time.Duration) time.Duration {
 	return d[len(d)/2].Round(10 * time.Millisecond)
 }
 
+func p90(d []time.Duration) time.Duration {
+	slices.Sort(d)
+	return d[len(d)*9/10].Round(10 * time.Millisecond)
+}
+
+// The limits for the receipts of a FLASH are what an engine achieves in which nothing rides.
 func TestEverydayTraffic(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		radio
-		air                 float64       // per cent
-		position, confirmed time.Duration // p95
+		air         float64       // per cent
+		position    time.Duration // p95
+		median, p90 time.Duration // until the last receipt of a FLASH
 	}{
-		{radio{nodes: 8, bps: 64000, loss: .1}, 7.5, 11 * sec, 4 * sec},
-		{radio{nodes: 8, bps: 9600, loss: .1}, 39, 19 * sec, 15 * sec},
+		{radio{nodes: 8, bps: 64000, loss: .1}, 7.5, 11 * sec, 1800 * time.Millisecond, 2800 * time.Millisecond},
+		{radio{nodes: 8, bps: 9600, loss: .1}, 38, 19 * sec, 6700 * time.Millisecond, 12 * sec},
+		{radio{nodes: 5, bps: 64000, loss: .1, chain: true}, 13.5, 12 * sec, 2300 * time.Millisecond, 5200 * time.Millisecond},
 	} {
 		var o everyday
-		for seed := range uint64(15) {
+		for seed := range uint64(30) {
 			newWorld(t, c.radio, seed).playEveryday(&o)
 		}
 		air := 100 * o.air.Seconds() / o.span.Seconds()
-		t.Logf("%d bit/s: airtime %.1f %%; p95 of a position %v, of a FLASH's last receipt %v", c.bps, air, p95(o.positions), p95(o.confirmed))
-		if air > c.air || p95(o.positions) > c.position || p95(o.confirmed) > c.confirmed {
-			t.Errorf("want at most %.1f %%, %v and %v", c.air, c.position, c.confirmed)
+		t.Logf("%v: airtime %.1f %%; p95 of a position %v; a FLASH's last receipt: median %v, p90 %v", c.radio, air, p95(o.positions), median(o.confirmed), p90(o.confirmed))
+		if air > c.air || p95(o.positions) > c.position || median(o.confirmed) > c.median || p90(o.confirmed) > c.p90 {
+			t.Errorf("want at most %.1f %%, %v, %v and %v", c.air, c.position, c.median, c.p90)
 		}
 	}
 }
@@ -248,21 +259,81 @@ func TestOnlyNodesOnTheWayToTheAuthorCollectReceipts(t *testing.T) {
 	}
 }
 
+func TestAFlashForAnAbsentReaderLeavesTheOthersPatient(t *testing.T) {
+	w := lossyUnit(t, 64000, 1)
+	w.all[0].writeFlash(flashSize)
+	impatient := func() (stations []int) {
+		for _, s := range w.all {
+			s.in.arrivals = recent[arrival]{} // as after many other items
+			if !s.patient(w.now) {
+				stations = append(stations, s.index)
+			}
+		}
+		return stations
+	}
+	w.run(5 * time.Minute)
+	if got := impatient(); !slices.Equal(got, []int{0}) {
+		t.Errorf("impatient stations after five minutes = %v, want only the author", got)
+	}
+	w.run(awaitTime)
+	if got := impatient(); len(got) > 0 {
+		t.Errorf("impatient stations after an hour = %v, want none", got)
+	}
+}
+
+func TestAnAuthorCollectsReceiptsUnderANewSecret(t *testing.T) {
+	w := lossyUnit(t, 64000, 1)
+	author := w.all[0]
+	flash, _ := author.item(author.writeFlash(flashSize))
+	flash.Key++ // a new secret changes all keys
+	author.Reset(w.now, []Item{flash})
+	if !author.asksPromptly(w.now, Receipt) {
+		t.Error("the author does not ask promptly for receipts, want it to")
+	}
+}
+
+func TestANodeInRadioSilenceGetsPositions(t *testing.T) {
+	w := newWorld(t, radio{nodes: 8, bps: 64000, loss: .1}, 1)
+	w.run(time.Minute)
+	listener := w.all[7]
+	w.apart = func(from, _ int) bool { return from == listener.index }
+	w.run(time.Minute)
+	const positions = 500
+	missed := 0
+	for i := range positions {
+		key := w.all[i%7].write(Live, 218)
+		w.after(30*sec, func() {
+			if !listener.has(key) {
+				missed++
+			}
+		})
+		w.run(4 * sec)
+	}
+	w.run(30 * sec)
+	if most := positions / 50; missed > most {
+		t.Errorf("the listener has missed %d of %d positions, want at most %d", missed, positions, most)
+	}
+	w.apart = nil
+	w.run(time.Minute)
+	if w.all[0].near.mayListenSilently(w.now) {
+		t.Error("positions are still sent twice after the listener's return, want once")
+	}
+}
+
 func TestReceiptsCatchUpAfterAPartition(t *testing.T) {
 	var took []time.Duration
 	for seed := range uint64(10) {
 		w := newWorld(t, radio{nodes: 8, bps: 64000, loss: .1}, seed)
 		w.apart = func(a, b int) bool { return a/4 != b/4 }
 		var keys []Key
-		for i := range 200 {
-			w.run(3 * sec)
-			keys = append(keys, w.all[i%8].write(Receipt, 220))
+		for i := range 400 { // they go on after the merge
+			w.after(time.Duration(i)*3*sec, func() { keys = append(keys, w.all[i%8].write(Receipt, 220)) })
 		}
+		w.run(10 * time.Minute)
 		w.apart = nil
 		took = append(took, w.await(10*time.Minute, keys...))
 	}
-	t.Log(took)
-	if got, most := median(took), 90*sec; got > most {
-		t.Errorf("all had all receipts after a median of %v, want at most %v", got, most)
+	if got, most := slices.Max(took), 2*time.Minute; got > most {
+		t.Errorf("all had all receipts after %v at worst, want at most %v", got, most)
 	}
 }

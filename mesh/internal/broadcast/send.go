@@ -98,6 +98,7 @@ func (e *Engine) Tidy(now Time) Time {
 	}
 	for _, name := range e.near.names(func(n *neighbour) bool { return now >= n.expires() }) {
 		e.Forget(name)
+		e.near.timedOut(now)
 	}
 	if now >= e.kept.due {
 		for _, key := range e.kept.next(now, e.near.names(func(n *neighbour) bool { return n.archive }), e.timing()) {

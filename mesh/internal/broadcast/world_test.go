@@ -205,7 +205,7 @@ func (w *world) invent(key Key, class Class, size int) Item {
 
 func (s *station) write(class Class, size int) Key {
 	it := s.w.invent(Key(s.w.rand.Uint64()), class, size)
-	it.Own, it.Local, s.got[it.Key] = true, true, s.w.now
+	it.Own, it.Reply, s.got[it.Key] = true, class == Receipt, s.w.now
 	s.Add(s.w.now, it)
 	s.w.after(0, s.poll)
 	return it.Key
