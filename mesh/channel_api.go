@@ -120,6 +120,10 @@ type ChannelStatus struct {
 	Packet  bool           // it is a packet radio
 	Held    bool           // the gate has been closed for longer than a few frames take
 	Waiting map[string]int // bundles and file blocks that wait to be sent, by the kinds of Airtime
+	// Wait is how long an ordinary text that is written now will probably take over a packet radio,
+	// because this node or its relays have spent their duty cycle. It is 0 while that has room.
+	// FLASH and IMMEDIATE have a reserve, and do not wait.
+	Wait time.Duration
 
 	// Keying is the airtime of each frame that does not depend on its size, on an IP channel.
 	// RateBps includes it for full frames.

@@ -78,6 +78,7 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 		c.BacklogAge = st.BacklogAge
 		c.Airtime, c.Neighbours = map[string]time.Duration{}, slices.Clone(c.Neighbours)
 		c.LoadByKind, c.MessageAge = map[string]int{}, st.MessageAge
+		c.Wait = st.Wait
 		c.CallPercent = st.Calls
 		for class, d := range st.Airtime {
 			if class > broadcast.OverheadUse && d == 0 {

@@ -34,7 +34,7 @@ func fileOf(piece broadcast.Key) broadcast.Key {
 }
 
 func (h *packetHost) engineConfig() *broadcast.Packet {
-	p, r := &broadcast.Packet{KeyOf: h.keyOf, Offered: h.onOffer, Duty: h.radio.DutyPerMille}, h.radio
+	p, r := &broadcast.Packet{KeyOf: h.keyOf, Age: ageIn, Offered: h.onOffer, Duty: h.radio.DutyPerMille}, h.radio
 	if r.Airtime != nil {
 		p.Airtime = func(size int) time.Duration { return r.Airtime(size + frameauth.PacketOverhead) }
 	}
@@ -44,6 +44,12 @@ func (h *packetHost) engineConfig() *broadcast.Packet {
 		}
 	}
 	return p
+}
+
+// ageIn reads the age of a bundle from its note. Deliver refuses a malformed one.
+func ageIn(note []byte) time.Duration {
+	hop, _ := shortform.ParseHop(note)
+	return time.Duration(hop.Age) * time.Second
 }
 
 // shortFirst lets a text overtake the keys of another conversation, which take minutes.

@@ -430,14 +430,16 @@ type Stats struct {
 	BacklogAge   time.Duration
 	MessageAge   time.Duration // BacklogAge of Urgent and Mail alone
 	LoadByClass  [Uses]int
-	Calls        int          // per cent that calls take now
-	Waiting      [Classes]int // to be sent
+	Calls        int           // per cent that calls take now
+	Waiting      [Classes]int  // to be sent
+	Wait         time.Duration // see expectedWait
 }
 
 // Stats returns the measurements.
 func (e *Engine) Stats(now Time) Stats {
 	s := Stats{Rate: e.meter.rate, Load: e.meter.loadPercent(now), Loss: e.meter.lossPercent(), QueueDelay: e.meter.queue, Keying: e.meter.keyingTime(), Airtime: e.meter.airtime}
 	s.LoadByClass, s.Calls = e.meter.loadByClass(now), e.CallShare(now)
+	s.Wait = e.expectedWait(now)
 	count := func(class Class, since Time, size int) {
 		if class <= Mail {
 			s.MessageAge = max(s.MessageAge, now-since)

@@ -72,6 +72,9 @@ func (e *Engine) opens(now Time, urgent bool) Time {
 			g.resume = now + window + e.within(3*window)
 			e.skip(now, now-g.since)
 		}
+		if e.budget.dutySpent(now) { // such a hold is this node's alone
+			g.resume = now
+		}
 	}
 	g.closed, g.held = false, false
 	return max(now, g.resume)

@@ -211,16 +211,7 @@ func (t *neighbours) hearsAllWell(n *neighbour) bool {
 }
 
 // hidden reports whether a neighbour hears a node that this one does not.
-func (t *neighbours) hidden() bool {
-	for _, n := range t.all {
-		for name := range n.hears {
-			if name != t.self && t.get(name) == nil {
-				return true
-			}
-		}
-	}
-	return false
-}
+func (t *neighbours) hidden() bool { return slices.ContainsFunc(t.all, t.leadsFurther) }
 
 // relays reports whether this node is the best relay between two neighbours: the cheapest, and
 // among those the one with the lowest name. Names are compared after an XOR with mix.

@@ -33,6 +33,7 @@ type job struct {
 	requested bool
 	overdue   bool // this node's urgent message, which has waited for a faster path in vain
 	deferred  bool // it has waited for another holder's symbols
+	standby   bool // on a packet radio, it is sent only if the elected relay is not heard
 	begun     bool // some of its symbols have gone
 	sent      int  // copies that have gone since it was pushed or requested
 }
@@ -173,13 +174,6 @@ func (o *outbox) served(which func(*job) bool, who func(Name) bool) {
 	})
 }
 
-// acknowledged ends the repetitions of an item once one of its targets has it.
-func (o *outbox) acknowledged(key Key, by Name) {
-	if j := o.find(key); j != nil && j.sent > 0 && (j.Own || slices.Contains(j.targets, by)) {
-		o.remove(key)
-	}
-}
-
 // overheard counts what another holder sent to the nodes in its range.
 func (o *outbox) overheard(r *record, inRange func(Name) bool) {
 	if r.kind == kindWhole {
@@ -281,7 +275,8 @@ func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duratio
 		j.ready, j.due = now+gap, now+gap+j.Queue.patience()
 		j.sent++
 		j.copies--
-		if j.copies < 0 || b.packet && j.requested {
+		answered := b.packet && j.requested && !j.alert() // an alert keeps its copies for the others
+		if j.copies < 0 || answered {
 			o.remove(j.Key)
 		}
 		return true

@@ -13,6 +13,8 @@ type Packet struct {
 	Duty    func() int                   // per mille of the time; nil or 0 for no limit
 	// KeyOf computes the key of a bundle, which is left out if the bundle fits one frame.
 	KeyOf func(body []byte) (Key, bool)
+	// Age reads from the note of a bundle how long ago that was made. It may be nil.
+	Age func(note []byte) time.Duration
 	// Barred has a bit for each class that this node neither sends nor asks for.
 	Barred uint8
 	// Offered takes a neighbour's offer, and reports whether the item is needed here. It may be nil.
@@ -22,6 +24,9 @@ type Packet struct {
 // reconciled has a bit for each class that packet radios keep equal. A lost position is
 // replaced by the next, and large bundles are offered instead.
 const reconciled uint8 = 1<<Urgent | 1<<Mail | 1<<Control | 1<<Receipt
+
+// alertCopies is how often an author repeats an urgent message that nobody answers. An ordinary one gets one less.
+const alertCopies = 3
 
 // anybody is the target of a push for nodes that listen in silence.
 const anybody Name = 0
@@ -47,7 +52,8 @@ func (e *Engine) spread(now Time, it Item) {
 		return
 	}
 	if it.Class <= Mail {
-		e.active, e.beacon = now, min(e.beacon, now+e.beaconPeriod()/2+e.within(e.beaconPeriod()/2))
+		half := e.activePeriod(it.Class) / 2
+		e.active, e.beacon = now, min(e.beacon, now+half+e.within(half))
 	}
 	j := &job{Item: it, targets: targets, since: now, due: now + e.within(t.window)}
 	// Of the nodes that share a faster way, one brings its traffic to the radio.
@@ -57,7 +63,7 @@ func (e *Engine) spread(now Time, it Item) {
 		e.relayPacket(now, it, from)
 		return
 	case it.Own && it.Class <= Mail:
-		j.due, j.copies = now+e.within(t.slot/4), min(3-int(it.Class), 1+2*len(e.near.all))
+		j.due, j.copies = now+e.within(t.slot/4), min(alertCopies-int(it.Class), 1+2*len(e.near.all))
 	case it.Own: // one text makes all its readers write a receipt
 		j.due += e.within(2 * t.window)
 	case it.Confirm && e.hurries(j): // its author may not know yet that the faster path has failed
@@ -70,60 +76,6 @@ func (e *Engine) spread(now Time, it Item) {
 		return
 	}
 	e.out.push(j)
-}
-
-// elected lists the neighbours to which this node relays an item. The choice depends on
-// its key, so that relays share the cost to their duty cycles.
-func (e *Engine) elected(from *neighbour, key Key) []Name {
-	if len(from.hears) == 0 {
-		return nil
-	}
-	return slices.DeleteFunc(e.near.beyond(from), func(name Name) bool {
-		to := e.near.get(name)
-		return to.covered || !e.near.relays(Name(key>>32), from, to)
-	})
-}
-
-// relayPacket repeats an item for nodes out of its sender's range, at that sender's expense.
-// Otherwise it acknowledges a message.
-func (e *Engine) relayPacket(now Time, it Item, from *neighbour) {
-	t, targets := e.timing(), e.elected(from, it.Key)
-	switch asked := e.in.arrivals.get(it.Key).asked; {
-	case len(targets) > 0 && !asked:
-		j := &job{Item: it, targets: targets, asker: from.name, since: now, due: now + e.within(t.slot)}
-		if it.Class == Mail { // its reader may be in range, and purge it
-			j.due += 2 * t.slot
-		}
-		if it.Class <= Mail {
-			j.copies = 1
-		}
-		e.out.push(j)
-	case len(targets) > 0: // they may have had it long before
-		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: targets[0], left: 1, due: now + t.slot + e.within(t.window)})
-	case !asked && it.Size <= expressSize:
-		e.acknowledge(now, it, from)
-	}
-}
-
-// acknowledge ends a sender's repetitions, and tells those who missed a message of it.
-func (e *Engine) acknowledge(now Time, it Item, from *neighbour) {
-	if it.Class <= Mail && !from.covered && !e.barred(it.Class) {
-		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: from.name, left: 2, due: e.turnAfter(now, from, it.Class)})
-	}
-}
-
-// turnAfter is when this node answers a sender unless another has. The hearers take turns in
-// an order that all can compute: random delays would have to be far longer to keep them apart.
-func (e *Engine) turnAfter(now Time, from *neighbour, class Class) Time {
-	t := e.timing()
-	ahead := e.near.names(func(n *neighbour) bool {
-		return n != from && from.reaches(n) && n.name-from.name < e.cfg.Self-from.name
-	})
-	turn := 2 * len(ahead)
-	if class != Urgent {
-		turn += 4 // the reader's purge and the relay go first
-	}
-	return max(now, from.busyUntil(min(class, Mail)+1)) + t.slot*time.Duration(turn) + e.within(t.slot/2)
 }
 
 // spreadPurge passes on the purge key of an item that was on the air. Only a reader's is in a

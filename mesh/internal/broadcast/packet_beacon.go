@@ -73,6 +73,17 @@ func (e *Engine) beaconPeriod() time.Duration {
 	return max(air*e.budget.nodes*100/beaconShare, 10*e.budget.paced(air), time.Minute)
 }
 
+// activePeriod is the time between beacons while messages of a class pass. Strain lengthens it up to that of
+// an idle node, which is the silence that the neighbours allow for. Only a beacon shows an urgent
+// message that all else has failed to deliver, so those keep the short period.
+func (e *Engine) activePeriod(class Class) time.Duration {
+	period := e.beaconPeriod()
+	if class == Urgent {
+		return period
+	}
+	return period + e.budget.strain.of((idleFactor-1)*period)
+}
+
 // hasten brings the next beacon forward, but not often.
 func (e *Engine) hasten(now Time) {
 	window := e.Window()
@@ -104,6 +115,8 @@ func (e *Engine) fillBeacon(now Time, b *builder) {
 	e.notices.fill(b, Kept)
 	if now-e.active > 2*period && !e.custody.unconfirmed() {
 		period *= idleFactor
+	} else {
+		period = e.activePeriod(Mail)
 	}
 	e.beacon = now + period - e.within(period/4)
 }
@@ -143,7 +156,7 @@ func (e *Engine) onDifference(now Time, n *neighbour, class Class, moving bool) 
 		return
 	}
 	if class <= Mail && c.standing(n.digest[class]^s.digest, nil) == nil {
-		e.active, e.beacon = now, min(e.beacon, now+e.beaconPeriod())
+		e.active, e.beacon = now, min(e.beacon, now+e.activePeriod(class))
 	}
 	moving = moving || (e.unsent()|e.in.fetching())&(1<<class) != 0
 	n.yields[class]++

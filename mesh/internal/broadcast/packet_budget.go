@@ -14,6 +14,7 @@ const (
 	usePositions use = iota
 	useControl
 	useReceipts
+	useRepetitions // of ordinary messages that nobody has asked for
 	useUrgentFeedback
 	useMailFeedback
 	useOtherFeedback
@@ -29,10 +30,11 @@ var shares = [uses]struct {
 	usePositions:      {8, 20, 0},
 	useControl:        {8, 10, 10},
 	useReceipts:       {8, 15, 2},
+	useRepetitions:    {20, 8, 2},
 	useUrgentFeedback: {20, 15, 3},
 	useMailFeedback:   {30, 30, 4},
 	useOtherFeedback:  {4, 8, 1},
-	useReserve:        {100, 3, 0},
+	useReserve:        {100, 4, 2},
 }
 
 // Certificates and prekeys get fastControlFactor times their share where the duty cycle earns a frame
@@ -51,6 +53,9 @@ const (
 	backgroundChannel = 50
 )
 
+// ordinaryDuty is the percentage of the duty cycle that the gate gives to frames that are not urgent.
+const ordinaryDuty = 90
+
 // A budget rations the airtime of a packet radio.
 type budget struct {
 	duty, nodes time.Duration // per mille; in range, with this one
@@ -61,6 +66,13 @@ type budget struct {
 	turns        [Classes + 1]Time // our last frame of each class, then of feedback
 	leaves, free Time              // when our last frame ends, and the pause after it
 	hastened     limit.Bucket
+
+	spent, demand airLog // all our frames, and those with a message that is no repetition
+	ownStrain     strain
+	strain        strain // the same, or full beside a strained relay
+	relaxed       Time   // when that was last 0
+	opens         Time   // the gate, for ordinary frames
+	delays        []delay
 }
 
 // paced is the time in which the duty cycle earns some airtime.
@@ -83,12 +95,19 @@ func (b *budget) ready(u use) Time {
 	return b.buckets[u].Ready(min(b.cost(u, shares[u].burst*b.frame), time.Hour))
 }
 
+// reserveReady keeps the burst so small that part of the reserve is left for this node's own alerts,
+// even if that holds only a few frames.
+func (b *budget) reserveReady() Time {
+	return max(b.ready(useReserve), b.buckets[useReserve].Ready(30*time.Minute))
+}
+
 func (b *budget) heard(now Time, air time.Duration) {
 	b.channel = min(max(b.channel, now)+air*100/backgroundChannel, now+40*b.frame)
 }
 
 func (b *budget) sent(now Time, air, pause time.Duration) {
 	b.heard(now, air)
+	b.spent.add(now, air)
 	b.own = min(max(b.own, now)+b.paced(air)*100/backgroundDuty, now+time.Hour)
 	b.leaves = max(b.leaves, now) + air
 	b.free = b.leaves + pause
@@ -102,6 +121,9 @@ func (b *budget) backgroundReady(class Class, pressed Time) Time {
 	turn := max(b.paced(b.frame), b.nodes*b.frame) * 120
 	if class == Live || class == Control && b.paced(b.frame) <= fastControlFrame {
 		turn /= 9
+	}
+	if b.strain == fullStrain && class >= Receipt {
+		return b.turns[class] + turn
 	}
 	return min(max(b.spare(), pressed), b.turns[class]+turn)
 }

@@ -89,7 +89,7 @@ func (e *Engine) release(now Time, w withheld) bool {
 	j := &job{Item: it, targets: targets, since: now, due: now + e.within(t.window), copies: 2}
 	if it.Own { // two authors may collide, but they repeat soon
 		j.due = now + e.within(t.slot/4)
-		j.overdue = true
+		j.overdue, j.copies = true, alertCopies
 	}
 	if queued := e.out.find(w.key); queued != nil {
 		j.targets = append(j.targets, queued.targets...)

@@ -2,6 +2,10 @@ package broadcast
 
 import "slices"
 
+// shortBusySlots is how long a neighbour counts as busy with messages unless it is in the middle of
+// a long one. If its next frame is lost, answers wait that long.
+const shortBusySlots = 4
+
 func (e *Engine) receivePacket(now Time, from Name, frame []byte) error {
 	h, records, err := parsePacket(frame)
 	if err != nil {
@@ -13,6 +17,10 @@ func (e *Engine) receivePacket(now Time, from Name, frame []byte) error {
 	}
 	if lost := int(h.seq-n.seq-1) & packetSeqMask; n.lastSize > 0 && lost <= 4 {
 		e.meter.received(lost, 0)
+	}
+	if !slices.ContainsFunc(records, func(r record) bool { return r.kind == kindSymbols }) {
+		soon := now + shortBusySlots*e.timing().slot
+		n.busy[Mail] = min(n.busy[Mail], soon)
 	}
 	n.seq = h.seq
 	n.lastSize = len(frame)
@@ -50,7 +58,7 @@ func (e *Engine) greetPacket(now Time, from Name, h header) *neighbour {
 		e.hasten(now)
 	}
 	t := e.timing()
-	n.heard = now
+	n.heard, n.fetching = now, h.fetching
 	for class := range Classes {
 		switch {
 		case h.busy&(1<<class) == 0:
@@ -86,6 +94,9 @@ func (e *Engine) dispatchPacket(now Time, n *neighbour, r *record) {
 			e.onAcknowledged(n, key)
 		}
 		e.dispatch(now, n, r)
+		for _, key := range r.keys {
+			e.chooseHolder(now, n, key)
+		}
 	case kindSums, kindList:
 		c := &e.comparers[r.class]
 		c.steps = slices.DeleteFunc(c.steps, func(s step) bool { return s.opening && !s.firm && (s.to == r.to || s.to == n.name) })
@@ -114,6 +125,9 @@ func (e *Engine) onBundle(now Time, n *neighbour, r *record) {
 		e.notices.overheard(kindHave, r.key, e.near.within(n))
 	case held && e.requested.get(r.key) == nil:
 		e.acknowledge(now, it, n)
+	}
+	if !held && e.in.arrivals.get(r.key) == nil {
+		e.noteDelay(now, r)
 	}
 	r.kind = kindWhole
 	e.onContent(now, n, r)

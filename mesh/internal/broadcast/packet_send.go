@@ -10,6 +10,7 @@ import (
 type openings struct {
 	alert  Time // with an urgent item of our own
 	urgent Time // with other urgent traffic
+	fresh  Time // with the first copy of a short message
 	mail   Time
 	lower  [Classes + 1]Time // by class, then for feedback about those
 }
@@ -22,16 +23,21 @@ func (o openings) of(class Class) Time {
 var feedbackTiers = [...]struct {
 	last Class
 	use  use
-}{{Urgent, useUrgentFeedback}, {Mail, useMailFeedback}, {Classes, useOtherFeedback}}
+	ride time.Duration // slots for which it waits for another frame, under full strain
+}{{Urgent, useUrgentFeedback, 0}, {Mail, useMailFeedback, 30}, {Classes, useOtherFeedback, 30}}
 
 // pollPacket sends alerts, then short messages, then feedback and beacons, then the rest.
 func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	e.retune()
+	e.measureStrain(now)
+	e.remind(now)
 	open := e.opens(now, false)
 	reserve := e.opens(now, true)
-	bu := &e.budget
+	bu, slot := &e.budget, e.timing().slot
+	bu.opens = open
 	o := openings{alert: max(min(open, reserve), bu.leaves), mail: max(open, bu.free)}
-	o.urgent = max(min(open, max(reserve, bu.ready(useReserve))), bu.free)
+	o.fresh = max(open, min(bu.free, bu.leaves+slot))
+	o.urgent = max(min(open, max(reserve, bu.reserveReady())), bu.free)
 	pressed, offset := e.pressed(), e.backoff(e.timing())/2
 	for class := Live; class <= Classes; class++ {
 		o.lower[class] = max(o.mail, bu.backgroundReady(class, pressed)+offset)
@@ -48,7 +54,8 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	j, queue := e.nextJob(now, o, due)
 	tier := -1
 	for i, f := range feedbackTiers {
-		if tier < 0 && len(e.near.all) > 0 && due(max(e.feedbackUpTo(f.last), o.of(f.last), bu.ready(f.use))) {
+		ride := bu.ownStrain.of(f.ride * slot)
+		if tier < 0 && len(e.near.all) > 0 && due(max(e.packetFeedbackDue(f.last)+ride, o.of(f.last), bu.ready(f.use))) {
 			tier = i
 		}
 	}
@@ -94,6 +101,8 @@ func (e *Engine) nextJob(now Time, o openings, due func(Time) bool) (best *job, 
 		switch u, rationed := useOf[j.Class]; {
 		case j.alert():
 			at = o.alert
+		case q == Mail && j.express() && j.sent == 0 && !j.begun:
+			at = o.fresh
 		case j.begun && j.Size <= expressSize: // half a position is of no use
 			at = min(at, o.mail)
 		case rationed:
@@ -118,24 +127,38 @@ func (e *Engine) repeatGap(j *job) time.Duration {
 	if j.overdue && j.sent == 0 {
 		return 2*t.slot + e.within(t.window) // the spread separates authors who lost the same path
 	}
-	gap := t.rtt + e.within(t.window)
-	if j.Queue != Urgent {
-		gap += t.busy
+	spread := t.slot
+	if j.Queue == Urgent || j.sent > 0 { // one event makes several authors write at once
+		spread = t.window
 	}
-	return gap << min(j.sent, 4)
+	return (e.waitFor(repeatWait, j.Queue) + e.within(spread)) << min(j.sent, 4)
 }
 
 func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 	t := e.timing()
 	e.addParity(j)
+	repetition := j.sent > 0
 	e.out.fill(now, b, j, e.seq+1, e.repeatGap(j))
 	if b.empty() {
 		return
 	}
-	if !j.express() || e.notices.due(Mail) <= now+t.busy {
+	if j.sent > 0 {
+		e.notices.withdraw(j.Key)
+	}
+	if e.budget.ownStrain > 0 {
+		e.in.review(now, &e.near, e.host.Wants)
+		e.fillPacketWants(now, b, e.in.foremost(), Mail)
+	}
+	if !j.express() || e.budget.strain > 0 || e.notices.due(Mail) <= now+t.busy {
 		e.notices.fill(b, Kept)
 	}
 	air := e.meter.air(len(b.buf))
+	switch {
+	case queue == Mail && repetition:
+		e.budget.charge(now, useRepetitions, air)
+	case queue <= Mail:
+		e.budget.demand.add(now, air)
+	}
 	if n := e.near.get(j.asker); n != nil && queue < Large {
 		n.repair.Charge(now, 3*e.budget.paced(air))
 	}
@@ -157,7 +180,7 @@ func (e *Engine) fillPacketFeedback(now Time, b *builder, last Class, u use) {
 	for i := range Name(3) {
 		switch (i + mix>>8) % 3 {
 		case 0:
-			e.in.fill(now, b, wants, last, &e.near, e.timing())
+			e.fillPacketWants(now, b, wants, last)
 		case 1:
 			for class := range min(last+1, setCount) {
 				e.fillComparisons(now, b, class)
@@ -186,9 +209,13 @@ func (e *Engine) finishPacket(now Time, b *builder) []byte {
 	if b.signed {
 		busy |= e.unsent()
 	}
+	fetching := e.in.fetching()
+	if e.budget.ownStrain >= highStrain {
+		fetching |= strainedFlag
+	}
 	e.pad(b)
 	e.seq++
-	frame := b.finishPacket(header{seq: e.seq, busy: busy, fetching: e.in.fetching()})
+	frame := b.finishPacket(header{seq: e.seq, busy: busy, fetching: fetching})
 	air := e.meter.air(len(frame))
 	e.budget.sent(now, air, e.pause(now, air))
 	e.meter.used(now, len(frame), b.payload)

@@ -10,14 +10,6 @@ func (e *Engine) hurries(j *job) bool {
 	return e.cfg.Packet != nil && j.Queue == Urgent && e.budget.cheap()
 }
 
-// onAcknowledged takes a neighbour's sign that it holds an item. One that has a faster path to this
-// node says nothing about those who depend on the radio.
-func (e *Engine) onAcknowledged(n *neighbour, key Key) {
-	if j := e.out.find(key); j != nil && !(n.covered && e.hurries(j)) {
-		e.out.acknowledged(key, n.name)
-	}
-}
-
 // addParity adds one frame of symbols to each block that a push or a repair sends.
 func (e *Engine) addParity(j *job) {
 	if j.parity > 0 || !e.hurries(j) {

@@ -3,6 +3,7 @@ package squad
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -31,6 +32,7 @@ type bundle struct {
 	broadcast.Item
 	body     []byte
 	from     int
+	made     time.Duration
 	text     *text
 	confirms []*bundle
 	receipts int // that the author has
@@ -59,7 +61,7 @@ func newOutriders(w *world) (nodes []writer) {
 		o.engine = broadcast.New(0, broadcast.Config{
 			Self: broadcast.Name(i + 1), FrameSize: modemFrame - frameauth.PacketOverhead, Overhead: frameOverhead,
 			Rate: int64(255 * time.Second / w.lora.Airtime(255)), Rand: rand.NewPCG(w.Seed, uint64(i+2)), Host: o, Gate: o.gate,
-			Packet: &broadcast.Packet{Airtime: o.airtime, Duty: func() int { return max(1, int(10*o.duty())) }, KeyOf: keyOf},
+			Packet: &broadcast.Packet{Airtime: o.airtime, Duty: func() int { return max(1, int(10*o.duty())) }, KeyOf: keyOf, Age: ageIn},
 		})
 		w.After(0, o.poll)
 		nodes = append(nodes, o)
@@ -69,6 +71,11 @@ func newOutriders(w *world) (nodes []writer) {
 
 func keyOf(body []byte) (broadcast.Key, bool) {
 	return broadcast.Key(binary.BigEndian.Uint64(body)), true
+}
+
+// ageIn reads a note: a byte for the hop count, and two for the age in seconds.
+func ageIn(note []byte) time.Duration {
+	return time.Duration(binary.BigEndian.Uint16(note[1:])) * time.Second
 }
 
 func (o *outrider) airtime(size int) time.Duration { return o.world.lora.Airtime(size + frameOverhead) }
@@ -129,6 +136,7 @@ func (o *outrider) write(t *text) {
 
 func (o *outrider) submit(b *bundle, class broadcast.Class, content int) {
 	b.from, b.body = o.radio.ID, make([]byte, bundleHeader+envelopeBytes+content)
+	b.made = o.world.Now()
 	b.Item = broadcast.Item{Key: broadcast.Key(o.world.rand.Uint64()), Size: uint32(len(b.body)), Class: class, Queue: class}
 	binary.BigEndian.PutUint64(b.body, uint64(b.Key))
 	o.bundles[b.Key] = b
@@ -192,7 +200,9 @@ func (o *outrider) Load(key broadcast.Key, _ broadcast.Class) (broadcast.Content
 	if !o.held[key] {
 		return broadcast.Content{}, false
 	}
-	return broadcast.Content{Note: make([]byte, hopPart), Body: o.bundles[key].body}, true
+	b, note := o.bundles[key], make([]byte, hopPart)
+	binary.BigEndian.PutUint16(note[1:], uint16(min((o.world.Now()-b.made)/time.Second, math.MaxUint16)))
+	return broadcast.Content{Note: note, Body: b.body}, true
 }
 
 func (o *outrider) Deliver(_ broadcast.Name, _ bool, key broadcast.Key, _ broadcast.Class, c broadcast.Content) bool {

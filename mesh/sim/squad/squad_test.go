@@ -2,6 +2,7 @@ package squad
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"outrider/mesh/sim/air"
@@ -60,26 +61,35 @@ func TestFloodingSendsNoMoreThanItMust(t *testing.T) {
 	}
 }
 
-// BenchmarkSquad reports what `outrider sim radio` does for a squad of eight.
+// BenchmarkSquad reports what `outrider sim radio` does for a squad of eight, as the median of
+// the seeds from 1 to 5.
 func BenchmarkSquad(b *testing.B) {
 	for _, row := range []struct {
 		preset      string
 		hops, texts int
 	}{
-		{"long-fast", 1, 60}, {"long-fast", 1, 240}, {"long-fast", 1, 480}, {"long-fast", 3, 60},
+		{"long-fast", 1, 60}, {"long-fast", 1, 240}, {"long-fast", 1, 480},
+		{"long-fast", 3, 60}, {"long-fast", 3, 120}, {"long-fast", 3, 150},
 		{"short-fast", 1, 60}, {"short-fast", 1, 1200}, {"short-fast", 3, 240},
 	} {
 		b.Run(fmt.Sprintf("preset=%s/hops=%d/texts=%d", row.preset, row.hops, row.texts), func(b *testing.B) {
 			c := Default()
 			c.Preset, c.Hops, c.TextsPerHour = row.preset, row.hops, row.texts
 			for b.Loop() {
-				r := play(b, c)
-				for prefix, o := range map[string]Outcome{"": r.Outrider, "flood-": r.Flooding} {
-					b.ReportMetric(o.CompletePerHour, prefix+"texts/h")
-					b.ReportMetric(o.DeliveredPercent, prefix+"delivered-%")
-					b.ReportMetric(o.P50S, prefix+"p50-s")
-					b.ReportMetric(o.P95S, prefix+"p95-s")
-					b.ReportMetric(o.AirPercent, prefix+"air-%")
+				values := map[string][]float64{}
+				for c.Seed = 1; c.Seed <= 5; c.Seed++ {
+					r := play(b, c)
+					for prefix, o := range map[string]Outcome{"": r.Outrider, "flood-": r.Flooding} {
+						for unit, v := range map[string]float64{
+							"texts/h": o.CompletePerHour, "delivered-%": o.DeliveredPercent, "p50-s": o.P50S, "p95-s": o.P95S, "air-%": o.AirPercent,
+						} {
+							values[prefix+unit] = append(values[prefix+unit], v)
+						}
+					}
+				}
+				for unit, list := range values {
+					slices.Sort(list)
+					b.ReportMetric(list[len(list)/2], unit)
 				}
 			}
 		})
