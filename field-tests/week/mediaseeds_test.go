@@ -165,7 +165,7 @@ func (p radioPath) checkFlash(t *testing.T, what string, flash exercise.Delays) 
 }
 
 func (p radioPath) slowestFlash() time.Duration {
-	return 30*time.Second + 100*p.airtime() + 30*p.latency()
+	return 30*time.Second + 50*p.airtime() + 30*p.latency()
 }
 
 // beaconGap is the time between two beacons that keep to their share of the airtime.

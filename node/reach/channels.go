@@ -95,7 +95,7 @@ func (c *channels) follow(ctx context.Context, wanted []*radio.Channel) {
 		}
 		for _, s := range c.agent.Channels() {
 			if s.Name == ch.Name {
-				ch.Observed(s.RateBps)
+				ch.Observed(radio.Observation{RateBps: s.RateBps, Keying: s.Keying, QueueDelay: s.QueueDelay, LoadPercent: s.LoadPercent})
 			}
 		}
 	}

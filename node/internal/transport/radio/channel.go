@@ -178,7 +178,7 @@ func (c *Channel) Fanout() (copies int, pathBps uint64) {
 // estimate needs the station's lock.
 func (c *Channel) estimate() routedEstimate {
 	s := c.station
-	return routedEstimate{members: len(s.fanout.members), pathRate: s.paths.rate, observed: s.observed}
+	return routedEstimate{members: len(s.fanout.members), pathRate: s.paths.rate, observed: s.observed.RateBps}
 }
 
 // extraSpacing is how much longer than maxSpacing a frame may wait behind others.
@@ -245,15 +245,45 @@ func (c *Channel) Contact(node ShortID, up bool) {
 	}
 }
 
-// Observed takes the rate that the broadcast link sees. If that is far from the
-// last measurement, the interface is measured again.
-func (c *Channel) Observed(rate uint64) {
+// fasterFactor is by how much the broadcast link has to exceed the rate of the probes to put it in doubt.
+const fasterFactor = 4
+
+// An Observation is what the broadcast link has measured on a channel.
+type Observation struct {
+	RateBps     uint64
+	Keying      time.Duration // airtime of a frame that does not depend on its size
+	QueueDelay  time.Duration // for which frames wait in the radios
+	LoadPercent int
+}
+
+// A channel is backlogged from this delay and load on. The delay alone does not show that, since its
+// estimate stays high once nothing is heard.
+const (
+	backlogDelay   = time.Second
+	backlogPercent = 50
+)
+
+// backlogged reports whether frames queue in the radios. The broadcast link does not pace probes, so
+// they would lengthen the queues, and their late answers would cause more probes.
+func (o Observation) backlogged() bool {
+	return o.QueueDelay >= backlogDelay && o.LoadPercent >= backlogPercent
+}
+
+// Observed takes the measurements of the broadcast link. If its rate is far from that of the
+// probes, the interface is measured again.
+func (c *Channel) Observed(o Observation) {
 	s := c.station
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.observed = rate
-	if v := &s.survey; !s.routed() && v.verdict == thin && rate > min(4*v.rate, thin.limit()) {
-		s.recheck(time.Now())
+	s.observed = o
+	v, now := &s.survey, time.Now()
+	if s.routed() || v.verdict != thin || now.Sub(v.ended) < s.recheckPause() {
+		return
+	}
+	// Probes are short, so on a radio that keys slowly they always show a lower rate than frames.
+	faster := o.RateBps > fasterFactor*v.rate && fasterFactor*o.Keying < airtime(smallProbe, v.rate)
+	if faster || o.RateBps > thin.limit() {
+		s.recheck(now.Add(time.Duration(s.rank(nil)) * s.trainTime())) // all see it, and one measures for all
 		signal(s.kick)
 	}
 }

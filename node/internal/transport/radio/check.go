@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // A check finds out which methods still reach a node. In each round the station pings it by
@@ -17,9 +19,9 @@ const (
 	silentRounds = 3 // in a row, after which a check is given up
 	firstRecheck = 5 * time.Second
 	pingLife     = 30 * time.Second // for which a late answer counts
-	// answerReserve is the part of the reply budget below which no round begins. Without it, nodes
-	// that check each other could not answer, and would take each other for switched off.
-	answerReserve = replyBurst / 4
+	// backlogPause is how long a round waits for the end of a backlog. Urgent messages do not depend
+	// on it: they are repeated by every method.
+	backlogPause = time.Minute
 )
 
 // A check is the schedule and the progress for one route.
@@ -42,7 +44,11 @@ type check struct {
 // rounds is the station's side of all checks.
 type rounds struct {
 	end   time.Time // of the one in progress
-	pings map[uint32]sentPing
+	clear time.Time // when the last one began, or the channel last had no backlog
+	// budget is the airtime for the rounds of all nodes together, with their answers. It is apart from
+	// that of replies: a node that could not answer would be taken for switched off.
+	budget *rate.Limiter
+	pings  map[uint32]sentPing
 }
 
 type sentPing struct {
@@ -98,6 +104,9 @@ func (s *station) longestRecheck() time.Duration {
 
 // runChecks ends the round that is over and begins the next. It returns when to be called again.
 func (s *station) runChecks(now time.Time) (next time.Time) {
+	if !s.observed.backlogged() {
+		s.rounds.clear = now
+	}
 	if now.Before(s.rounds.end) {
 		return s.rounds.end
 	}
@@ -120,10 +129,12 @@ func (s *station) runChecks(now time.Time) (next time.Time) {
 	if !due(next, now) {
 		return next
 	}
-	if s.replies.TokensAt(now) < answerReserve {
+	givesWay := s.observed.backlogged() && now.Sub(s.rounds.clear) < backlogPause
+	if givesWay || s.rounds.budget.TokensAt(now) < 0 {
 		return now.Add(time.Second)
 	}
 	s.beginRound(now)
+	s.rounds.clear = now
 	return s.rounds.end
 }
 
@@ -180,7 +191,7 @@ func (s *station) beginRound(now time.Time) {
 			datagrams += 2
 		}
 	}
-	s.mayReply((datagrams-unlikely)*pingSize, now)
+	charge(s.rounds.budget, time.Duration(datagrams-unlikely)*s.airtime(pingSize), now)
 	s.rounds.end = now.Add(jitter(time.Second) + 3*time.Duration(datagrams)*s.airtime(pingSize))
 }
 
@@ -282,6 +293,7 @@ func (s *station) hearCheck(p *peer, ping checkPing, now time.Time) bool {
 	}
 	r := s.routes.of(p.Node)
 	r.addr, r.heard = p.addr, now
+	s.countRound(ping, now)
 	if m := slices.Index(broadcastMethods[:], ping.by); m >= 0 {
 		r.pinged[m] = now
 		r.unheard &^= ping.by
@@ -302,6 +314,14 @@ func (s *station) hearCheck(p *peer, ping checkPing, now time.Time) bool {
 		r.doubt(s.checkStart(now), false)
 	}
 	return true
+}
+
+// countRound charges another node's broadcast ping to the budget of all rounds, with its answers and half
+// of its round's unicast. The debt is bounded, so that a flood of pings stops checks only while it lasts.
+func (s *station) countRound(ping checkPing, now time.Time) {
+	if ping.by != byUnicast && s.rounds.budget.TokensAt(now) > -replyBurst {
+		charge(s.rounds.budget, time.Duration(1+2*len(ping.asked))*s.airtime(pingSize), now)
+	}
 }
 
 // hearResult takes the methods by which a node has found that it does not reach this one.

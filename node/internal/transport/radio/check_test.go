@@ -269,3 +269,85 @@ func TestAnInterruptedCheckContinues(t *testing.T) {
 		await("both methods blocked", func(r *route) bool { return r.blocked() == byBroadcast })
 	})
 }
+
+// observe gives all hosts the same measurements of the broadcast link.
+func (a *air) observe(o Observation) {
+	for _, h := range a.hosts {
+		h.Channels()[0].Observed(o)
+	}
+}
+
+// doubtAll has every host doubt all others, as after an urgent message that waited in a queue.
+func (a *air) doubtAll() {
+	for _, h := range a.hosts {
+		for _, o := range a.hosts {
+			if o != h {
+				h.Channels()[0].Check([]identity.NodeID{o.id()})
+			}
+		}
+	}
+}
+
+// roundsBegun counts the hosts that have sent a ping lately.
+func (a *air) roundsBegun() (hosts int) {
+	for _, h := range a.hosts {
+		h.each(func(s *station) { hosts += min(len(s.rounds.pings), 1) })
+	}
+	return hosts
+}
+
+func TestChecksWaitForABacklogButNotForEver(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.observe(Observation{RateBps: 32_000, QueueDelay: 3 * time.Second, LoadPercent: 90})
+		a.doubtAll()
+		time.Sleep(backlogPause / 2)
+		if got := a.roundsBegun(); got != 0 {
+			t.Errorf("%d hosts have pinged into a backlog, want none", got)
+		}
+		time.Sleep(backlogPause/2 + 5*time.Second)
+		if a.roundsBegun() == 0 {
+			t.Errorf("no host has pinged after %v of backlog, want a round", backlogPause)
+		}
+	})
+}
+
+func TestTheChecksOfAllNodesShareOneBudget(t *testing.T) {
+	const keying, length = 300 * time.Millisecond, 10 * time.Minute
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.observe(Observation{RateBps: 16_000, Keying: keying})
+		sent := func() (datagrams time.Duration) {
+			for _, h := range a.hosts {
+				h.each(func(s *station) { datagrams += time.Duration(s.seq) })
+			}
+			return datagrams
+		}
+		before := sent()
+		for range length / (5 * time.Second) {
+			a.doubtAll()
+			time.Sleep(5 * time.Second)
+		}
+		// A tenth, the burst, and a last round of each node. A tenth for each would be twice as much.
+		if got, most := (sent()-before)*keying, length/5; got > most || got < length/20 {
+			t.Errorf("probes took %v of %v, want about a tenth, and at most %v", got, length, most)
+		}
+	})
+}
+
+func TestSlowKeyingIsNoReasonToMeasureAgain(t *testing.T) {
+	for keying, want := range map[time.Duration]bool{0: true, 40 * time.Millisecond: false} {
+		withUnit(t, 0, func(t *testing.T, a *air) {
+			h, got := a.hosts[0], false
+			for _, o := range a.hosts {
+				o.each(func(s *station) {
+					s.survey.ended, s.survey.next = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+				})
+			}
+			h.Channels()[0].Observed(Observation{RateBps: 200_000, Keying: keying})
+			time.Sleep(30 * time.Second)
+			h.each(func(s *station) { got = time.Since(s.survey.ended) < time.Minute })
+			if got != want {
+				t.Errorf("with keying of %v: measured again = %v, want %v", keying, got, want)
+			}
+		})
+	}
+}

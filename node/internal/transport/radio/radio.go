@@ -344,7 +344,7 @@ func (p Path) Open() bool { return !p.Silent && (!p.Mode.Quiet() && !p.Pinged ||
 func (r *Radios) Path(ip netip.Addr) (p Path) {
 	ip = ip.Unmap()
 	near := r.at(ip, func(s *station) {
-		p = Path{Mode: s.mode, Silent: s.silent(), RateBps: max(s.presumedRate(), s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
+		p = Path{Mode: s.mode, Silent: s.silent(), RateBps: max(s.presumedRate(), s.observed.RateBps), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
 		_, p.Ours = s.claims.own[ip]
 		_, p.Taken = s.claims.others[ip]
 		if peer := s.peers.latest(func(p *peer) bool { return p.addr == ip }); peer != nil && s.neighbours[peer.Node] {

@@ -125,7 +125,7 @@ func (s *station) reviewPaths(now time.Time) {
 	pending := len(p.list(func(h *farHost) bool { return h.pending(now) }))
 	expected := len(p.list(func(h *farHost) bool { return h.pending(now) && h.expected() }))
 	s.survey.rate = p.rate / uint64(max(len(members)+expected, 1))
-	s.fanout.set(members, max(p.rate, s.observed*uint64(len(members))), airtime(smallProbe, p.rate))
+	s.fanout.set(members, max(p.rate, s.observed.RateBps*uint64(len(members))), airtime(smallProbe, p.rate))
 	s.tendRoutedChannel(len(members), pending, now)
 	mode := Links
 	switch {

@@ -52,11 +52,11 @@ type station struct {
 	hold      time.Time     // until when unicast waits
 	replies   *rate.Limiter // in microseconds of airtime
 	mode      Mode
-	pinging   bool     // in place of dialling
-	paused    bool     // by radio silence
-	overheard bool     // a frame of a broadcast link, before the verdict
-	observed  uint64   // rate, by the broadcast link
-	channel   *Channel // nil unless the broadcast link is to run
+	pinging   bool        // in place of dialling
+	paused    bool        // by radio silence
+	overheard bool        // a frame of a broadcast link, before the verdict
+	observed  Observation // by the broadcast link
+	channel   *Channel    // nil unless the broadcast link is to run
 
 	// early are the frames that were heard while measuring. They hold the hellos of neighbours that
 	// had their verdict first, and asking for those again would take long on a slow channel.
@@ -89,7 +89,8 @@ func newStation(i Interface, socket Socket, c Config, sh *shared) *station {
 	}
 	s.survey = survey{meter: meter{size: smallProbe, largest: i.frameSize()}, trains: map[uint32]*train{}, next: now.Add(firstSearch)}
 	s.beacons.hello = now
-	s.routes, s.rounds.pings = routes{}, map[uint32]sentPing{}
+	s.routes = routes{}
+	s.rounds = rounds{pings: map[uint32]sentPing{}, budget: rate.NewLimiter(replyRate, replyBurst)}
 	s.methods = s.chooseMethods(now)
 	return s
 }
@@ -191,7 +192,7 @@ func (s *station) chooseMode(now time.Time) {
 func (s *station) setChannel(open bool, now time.Time) {
 	s.channel = nil
 	s.company = now
-	s.observed = 0
+	s.observed = Observation{}
 	clear(s.neighbours)
 	clear(s.routes)
 	if open {
@@ -326,9 +327,10 @@ func (s *station) send(k kind, flags uint8, key, body []byte, to netip.AddrPort)
 	}
 }
 
-// airtime is how long a datagram takes here, as far as is known.
+// airtime is how long a datagram takes here, as far as is known. A measured rate can hide the
+// time that the radio takes to key, which is most of a probe's.
 func (s *station) airtime(size int) time.Duration {
-	return airtime(size, min(cmp.Or(s.presumedRate(), 32_000), 4_000_000))
+	return max(airtime(size, min(cmp.Or(s.presumedRate(), 32_000), 4_000_000)), s.observed.Keying)
 }
 
 const replyRate, replyBurst = 100_000, 9_000_000
@@ -340,10 +342,15 @@ func (s *station) maySpend(air time.Duration, now time.Time) bool {
 	if s.replies.TokensAt(now) < 0 {
 		return false
 	}
-	for cost := air.Microseconds(); cost > 0; cost -= replyBurst { // a limiter ignores more than its burst
-		s.replies.ReserveN(now, int(min(cost, replyBurst)))
-	}
+	charge(s.replies, air, now)
 	return true
+}
+
+// charge takes airtime from a budget, which may run into debt.
+func charge(budget *rate.Limiter, air time.Duration, now time.Time) {
+	for cost := air.Microseconds(); cost > 0; cost -= replyBurst { // a limiter ignores more than its burst
+		budget.ReserveN(now, int(min(cost, replyBurst)))
+	}
 }
 
 func signal(c chan struct{}) {

@@ -128,12 +128,17 @@ func (s *station) saying(v verdict, now time.Time) int {
 // recheck has the rate measured soon.
 func (s *station) recheck(now time.Time) {
 	if v := &s.survey; v.requests == 0 && s.mode != Measuring {
-		pause := checkPause << v.flaps
-		if v.verdict != fast {
-			pause = max(pause, 100*trainLength*s.airtime(smallProbe))
-		}
-		advance(&v.next, later(now, v.ended.Add(jitter(pause))))
+		advance(&v.next, later(now, v.ended.Add(jitter(s.recheckPause()))))
 	}
+}
+
+// recheckPause is the least time between two measurements. They take 1 % of a thin channel at most.
+func (s *station) recheckPause() time.Duration {
+	pause := checkPause << s.survey.flaps
+	if s.survey.verdict == fast {
+		return pause
+	}
+	return max(pause, 100*trainLength*s.airtime(smallProbe))
 }
 
 // checkInterval is the time between routine measurements of all neighbours together.
@@ -162,6 +167,10 @@ func (s *station) measure(now time.Time) {
 		}
 	}
 	if !due(v.next, now) || s.listening(now) || s.slow(now) && now.Before(s.hold) {
+		return
+	}
+	if v.verdict == thin && s.observed.backlogged() { // which confirms the verdict
+		v.next = now.Add(jitter(checkPause))
 		return
 	}
 	if v.requests >= maxRequests {
