@@ -176,6 +176,7 @@ var sayEN = map[string]template{
 	"channel":          all("Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %."),
 	"channel_airtime":  all("Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %."),
 	"channel_backlog":  all("Items in the backlog: {n}. The oldest has waited {age_s}."),
+	"channel_wait":     all("The radios are near their airtime limit, so ordinary messages take about {left_s}. FLASH and IMMEDIATE go first."),
 	"channel_turn":     all("It waits for airtime, and is repeated until a neighbour has it."),
 	"channel_sent":     all("Nodes on the channel that missed it ask for it again. It waits for a receipt."),
 	"channel_full":     all("The channel is overloaded. Do not send it again. Use a higher precedence only for what is urgent."),

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/say"
@@ -16,6 +17,9 @@ func underWay(w chat.Why, r *history.Record) bool {
 	m := w.Message
 	return w.Next.Code != "" || sentHere(r) && slices.Contains([]chat.State{chat.StateDelivered, chat.StateRead}, m.State) && m.Delivered < m.Devices
 }
+
+// notableWait is the expected wait from which a sender is told of it.
+const notableWait = time.Minute
 
 // channelFacts adds the state of the radio channel, if the message enters one.
 func channelFacts(w *chat.Why, c chat.Channel) {
@@ -30,10 +34,14 @@ func channelFacts(w *chat.Why, c chat.Channel) {
 	if c.Backlog > 0 {
 		fact(w, "channel_backlog", args{"n": c.Backlog, "age_s": int64(c.BacklogAge / time.Second)})
 	}
+	delayed := c.Wait >= notableWait && w.Message.Precedence < bundle.Immediate
+	if delayed {
+		fact(w, "channel_wait", args{"left_s": int64(c.Wait.Round(time.Minute) / time.Second)})
+	}
 	if w.Next.Code == "next_queued" {
 		w.Next = told("channel_turn")
 	}
-	if c.Overloaded && w.Todo.Code == "" {
+	if (c.Overloaded || delayed) && w.Todo.Code == "" {
 		w.Todo = told("channel_full")
 	}
 }

@@ -34,6 +34,7 @@ type Channel struct {
 	Overloaded bool
 	Packet     bool          // it is a radio without IP
 	Keying     time.Duration // airtime of each frame, however short
+	Wait       time.Duration // expected of an ordinary text, while duty cycles are spent
 
 	Load, Loss                          int // recent, in per cent
 	MessageLoad, FileLoad, PositionLoad int // parts of Load

@@ -37,7 +37,7 @@ func fastWiFi(n mesh.Neighbour) bool { return n.Class == cla.WiFi && n.Rate*8 >=
 
 func measured(c mesh.ChannelStatus) paths.Channel {
 	return paths.Channel{
-		Name: c.Name, RateBps: c.RateBps, Nodes: len(c.Neighbours) + 1, Packet: c.Packet, Keying: c.Keying,
+		Name: c.Name, RateBps: c.RateBps, Nodes: len(c.Neighbours) + 1, Packet: c.Packet, Keying: c.Keying, Wait: c.Wait,
 		Mail: c.Airtime["urgent"] + c.Airtime["messages"], Backlog: c.Backlog, BacklogAge: c.BacklogAge, Overloaded: Overloaded(c),
 		Load: c.LoadPercent, Loss: c.LossPercent, MessageLoad: c.LoadByKind["urgent"] + c.LoadByKind["messages"],
 		FileLoad: c.LoadByKind["files"], PositionLoad: c.LoadByKind["positions"], OverheadLoad: c.LoadByKind["overhead"],

@@ -137,6 +137,7 @@ export default {
   'why.channel': 'Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %.',
   'why.channel_airtime': 'Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %.',
   'why.channel_backlog': 'Items in the backlog: {n}. The oldest has waited {age_s}.',
+  'why.channel_wait': 'The radios are near their airtime limit, so ordinary messages take about {left_s}. FLASH and IMMEDIATE go first.',
   'why.channel_turn': 'It waits for airtime, and is repeated until a neighbour has it.',
   'why.channel_sent': 'Nodes on the channel that missed it ask for it again. It waits for a receipt.',
   'why.channel_full': 'The channel is overloaded. Do not send it again. Use a higher precedence only for what is urgent.',
