@@ -337,16 +337,14 @@ func TestSlowKeyingIsNoReasonToMeasureAgain(t *testing.T) {
 	for keying, want := range map[time.Duration]bool{0: true, 40 * time.Millisecond: false} {
 		withUnit(t, 0, func(t *testing.T, a *air) {
 			h, got := a.hosts[0], false
-			for _, o := range a.hosts {
-				o.each(func(s *station) {
-					s.survey.ended, s.survey.next = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-				})
-			}
+			h.each(func(s *station) {
+				s.concluded(thin, time.Now().Add(-time.Hour))
+				s.survey.next = time.Now().Add(time.Hour)
+			})
 			h.Channels()[0].Observed(Observation{RateBps: 200_000, Keying: keying})
-			time.Sleep(30 * time.Second)
-			h.each(func(s *station) { got = time.Since(s.survey.ended) < time.Minute })
+			h.each(func(s *station) { got = time.Until(s.survey.next) < time.Minute })
 			if got != want {
-				t.Errorf("with keying of %v: measured again = %v, want %v", keying, got, want)
+				t.Errorf("with keying of %v: measurement planned = %v, want %v", keying, got, want)
 			}
 		})
 	}
