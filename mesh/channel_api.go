@@ -121,7 +121,8 @@ type ChannelStatus struct {
 	Held    bool           // the gate has been closed for longer than a few frames take
 	Waiting map[string]int // bundles and file blocks that wait to be sent, by the kinds of Airtime
 	// Wait is how long an ordinary text that is written now will probably take over a packet radio,
-	// because this node or its relays have spent their duty cycle. It is 0 while that has room.
+	// because this node or its relays have spent their duty cycle, or the Gate names a wait of over a
+	// minute. Otherwise it is 0.
 	// FLASH and IMMEDIATE have a reserve, and do not wait.
 	Wait time.Duration
 

@@ -52,8 +52,9 @@ func (e *Engine) spread(now Time, it Item) {
 		return
 	}
 	if it.Class <= Mail {
-		half := e.activePeriod(it.Class) / 2
-		e.active, e.beacon = now, min(e.beacon, now+half+e.within(half))
+		e.noteActivity(now, it.Class)
+		half := e.activePeriod(now) / 2
+		e.beacon = min(e.beacon, now+half+e.within(half))
 	}
 	j := &job{Item: it, targets: targets, since: now, due: now + e.within(t.window)}
 	// Of the nodes that share a faster way, one brings its traffic to the radio.

@@ -73,15 +73,26 @@ func (e *Engine) beaconPeriod() time.Duration {
 	return max(air*e.budget.nodes*100/beaconShare, 10*e.budget.paced(air), time.Minute)
 }
 
-// activePeriod is the time between beacons while messages of a class pass. Strain lengthens it up to that of
-// an idle node, which is the silence that the neighbours allow for. Only a beacon shows an urgent
-// message that all else has failed to deliver, so those keep the short period.
-func (e *Engine) activePeriod(class Class) time.Duration {
+// activePeriod is the time between beacons while messages pass. Strain lengthens it up to that of
+// an idle node, which is the silence that the neighbours allow for, but not after an urgent item.
+func (e *Engine) activePeriod(now Time) time.Duration {
 	period := e.beaconPeriod()
-	if class == Urgent {
+	if now < e.budget.alerted {
 		return period
 	}
 	return period + e.budget.strain.of((idleFactor-1)*period)
+}
+
+// alertBeacons is how many beacons keep the short period after an urgent item. Only they show one
+// that all else has failed to deliver.
+const alertBeacons = 3
+
+// noteActivity takes a sign that messages of a class are passing.
+func (e *Engine) noteActivity(now Time, class Class) {
+	e.active = now
+	if class == Urgent {
+		e.budget.alerted = now + alertBeacons*e.beaconPeriod()
+	}
 }
 
 // hasten brings the next beacon forward, but not often.
@@ -116,7 +127,7 @@ func (e *Engine) fillBeacon(now Time, b *builder) {
 	if now-e.active > 2*period && !e.custody.unconfirmed() {
 		period *= idleFactor
 	} else {
-		period = e.activePeriod(Mail)
+		period = e.activePeriod(now)
 	}
 	e.beacon = now + period - e.within(period/4)
 }
@@ -156,7 +167,8 @@ func (e *Engine) onDifference(now Time, n *neighbour, class Class, moving bool) 
 		return
 	}
 	if class <= Mail && c.standing(n.digest[class]^s.digest, nil) == nil {
-		e.active, e.beacon = now, min(e.beacon, now+e.activePeriod(class))
+		e.noteActivity(now, class)
+		e.beacon = min(e.beacon, now+e.activePeriod(now))
 	}
 	moving = moving || (e.unsent()|e.in.fetching())&(1<<class) != 0
 	n.yields[class]++

@@ -71,6 +71,7 @@ type budget struct {
 	ownStrain     strain
 	strain        strain // the same, or full beside a strained relay
 	relaxed       Time   // when that was last 0
+	alerted       Time   // until when an urgent item is recent
 	opens         Time   // the gate, for ordinary frames
 	delays        []delay
 }
@@ -95,10 +96,13 @@ func (b *budget) ready(u use) Time {
 	return b.buckets[u].Ready(min(b.cost(u, shares[u].burst*b.frame), time.Hour))
 }
 
+// maxReserveDebt limits the burst of useReserve to half of its share of an hour.
+const maxReserveDebt = 30 * time.Minute
+
 // reserveReady keeps the burst so small that part of the reserve is left for this node's own alerts,
 // even if that holds only a few frames.
 func (b *budget) reserveReady() Time {
-	return max(b.ready(useReserve), b.buckets[useReserve].Ready(30*time.Minute))
+	return max(b.ready(useReserve), b.buckets[useReserve].Ready(maxReserveDebt))
 }
 
 func (b *budget) heard(now Time, air time.Duration) {
@@ -116,14 +120,23 @@ func (b *budget) sent(now Time, air, pause time.Duration) {
 // spare is when airtime is left over.
 func (b *budget) spare() Time { return max(b.own-10*time.Minute, b.channel-10*b.frame) }
 
+// rareTurn is the longest time for which a lower class gets no frame.
+func (b *budget) rareTurn() time.Duration { return max(b.paced(b.frame), b.nodes*b.frame) * 120 }
+
+// deferredUntil keeps receipts and files to their rare turn under full strain, even if this node
+// has airtime left. Its relays could not pass them on.
+func (b *budget) deferredUntil(class Class) Time {
+	if b.strain == fullStrain && (class == Receipt || class >= File) {
+		return b.turns[class] + b.rareTurn()
+	}
+	return 0
+}
+
 // backgroundReady leaves each lower class a rare turn, however busy the channel is.
 func (b *budget) backgroundReady(class Class, pressed Time) Time {
-	turn := max(b.paced(b.frame), b.nodes*b.frame) * 120
+	turn := b.rareTurn()
 	if class == Live || class == Control && b.paced(b.frame) <= fastControlFrame {
 		turn /= 9
-	}
-	if b.strain == fullStrain && class >= Receipt {
-		return b.turns[class] + turn
 	}
 	return min(max(b.spare(), pressed), b.turns[class]+turn)
 }

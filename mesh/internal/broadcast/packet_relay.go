@@ -150,13 +150,19 @@ func (t *neighbours) leadsPast(name Name, other *neighbour) bool {
 
 // remind replaces the repetitions that are due with a HAVE, under a high strain or beyond their
 // share. Mostly it is the answer that was lost, and a key costs a fraction of a message.
+// Targets that may be listening in silence cannot ask, so they keep their copies while there is room.
 func (e *Engine) remind(now Time) {
-	if e.budget.ownStrain < highStrain && now >= e.budget.ready(useRepetitions) {
+	strained := e.budget.ownStrain >= highStrain
+	if !strained && now >= e.budget.ready(useRepetitions) {
 		return
+	}
+	couldAsk := func(name Name) bool {
+		n := e.near.get(name)
+		return n != nil && (strained || now-n.heard < e.beaconPeriod())
 	}
 	e.out.jobs = slices.DeleteFunc(e.out.jobs, func(j *job) bool {
 		repetition := j.Queue == Mail && j.sent > 0 && j.due <= now
-		if !repetition || slices.Contains(j.targets, anybody) {
+		if !repetition || !slices.ContainsFunc(j.targets, couldAsk) {
 			return false
 		}
 		e.notices.add(notice{kind: kindHave, class: j.Class, key: j.Key, target: j.targets[0], left: 2, due: now})

@@ -7,7 +7,8 @@ import "time"
 // those whose duty cycle is strained. Urgent messages of several authors tend to collide, so that
 // all ask at once; their requests keep the wider spread.
 
-// retryWait is the wait for an answer to the first request. It doubles with each further one.
+// retryWait is the wait for an answer to each of the first two requests. The third waits twice
+// as long, and the last as long as any other, since its holder may be waiting for its duty cycle.
 var retryWait = wait{3, 8}
 
 // strainedHolderSlots is how much longer the answer of a strained holder may take.
@@ -52,7 +53,9 @@ func (e *Engine) fillPacketWants(now Time, b *builder, wants []*want, last Class
 		return
 	}
 	for _, w := range asked {
-		w.ready = now + e.answerTime(now, w)
+		if at := now + e.answerTime(now, w); w.tries < maxTries || at > w.ready {
+			w.ready = at
+		}
 		w.holders = append(w.holders[1:], w.holders[0])
 	}
 }

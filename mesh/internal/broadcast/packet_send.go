@@ -8,9 +8,9 @@ import (
 
 // openings are the earliest times of the next frame on a packet radio.
 type openings struct {
-	alert  Time // with an urgent item of our own
-	urgent Time // with other urgent traffic
-	fresh  Time // with the first copy of a short message
+	alert  Time       // with an urgent item of our own
+	urgent Time       // with other urgent traffic
+	fresh  [Live]Time // with the first copy of a short message, by class
 	mail   Time
 	lower  [Classes + 1]Time // by class, then for feedback about those
 }
@@ -19,12 +19,15 @@ func (o openings) of(class Class) Time {
 	return [...]Time{o.urgent, o.mail, o.lower[class]}[min(class, Live)]
 }
 
+// rideSlots is about the time between two frames of a relay that uses all its duty cycle.
+const rideSlots = 30
+
 // feedbackTiers have separate shares. Each covers the classes up to its last.
 var feedbackTiers = [...]struct {
 	last Class
 	use  use
 	ride time.Duration // slots for which it waits for another frame, under full strain
-}{{Urgent, useUrgentFeedback, 0}, {Mail, useMailFeedback, 30}, {Classes, useOtherFeedback, 30}}
+}{{Urgent, useUrgentFeedback, 0}, {Mail, useMailFeedback, rideSlots}, {Classes, useOtherFeedback, rideSlots}}
 
 // pollPacket sends alerts, then short messages, then feedback and beacons, then the rest.
 func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
@@ -36,8 +39,12 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	bu, slot := &e.budget, e.timing().slot
 	bu.opens = open
 	o := openings{alert: max(min(open, reserve), bu.leaves), mail: max(open, bu.free)}
-	o.fresh = max(open, min(bu.free, bu.leaves+slot))
-	o.urgent = max(min(open, max(reserve, bu.reserveReady())), bu.free)
+	urgentOpen, shortPause := min(open, max(reserve, bu.reserveReady())), min(bu.free, bu.leaves+slot)
+	o.urgent = max(urgentOpen, bu.free)
+	o.fresh = [...]Time{Urgent: max(urgentOpen, shortPause), Mail: max(open, shortPause)}
+	if e.out.busy(now)&(1<<Urgent) != 0 || e.feedbackUpTo(Urgent) <= now { // each text would begin a new pause
+		o.fresh[Mail] = o.mail
+	}
 	pressed, offset := e.pressed(), e.backoff(e.timing())/2
 	for class := Live; class <= Classes; class++ {
 		o.lower[class] = max(o.mail, bu.backgroundReady(class, pressed)+offset)
@@ -101,12 +108,15 @@ func (e *Engine) nextJob(now Time, o openings, due func(Time) bool) (best *job, 
 		switch u, rationed := useOf[j.Class]; {
 		case j.alert():
 			at = o.alert
-		case q == Mail && j.express() && j.sent == 0 && !j.begun:
-			at = o.fresh
+		case q <= Mail && j.express() && j.sent == 0 && !j.begun:
+			at = o.fresh[q]
 		case j.begun && j.Size <= expressSize: // half a position is of no use
 			at = min(at, o.mail)
 		case rationed:
 			at = max(at, e.budget.ready(u))
+		}
+		if !j.begun {
+			at = max(at, e.budget.deferredUntil(j.Class))
 		}
 		if due(max(at, j.due)) && (best == nil || q < queue || j.alert() && !best.alert()) {
 			best, queue = j, q
@@ -135,7 +145,6 @@ func (e *Engine) repeatGap(j *job) time.Duration {
 }
 
 func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
-	t := e.timing()
 	e.addParity(j)
 	repetition := j.sent > 0
 	e.out.fill(now, b, j, e.seq+1, e.repeatGap(j))
@@ -145,13 +154,7 @@ func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 	if j.sent > 0 {
 		e.notices.withdraw(j.Key)
 	}
-	if e.budget.ownStrain > 0 {
-		e.in.review(now, &e.near, e.host.Wants)
-		e.fillPacketWants(now, b, e.in.foremost(), Mail)
-	}
-	if !j.express() || e.budget.strain > 0 || e.notices.due(Mail) <= now+t.busy {
-		e.notices.fill(b, Kept)
-	}
+	e.addRiders(now, b, j)
 	air := e.meter.air(len(b.buf))
 	switch {
 	case queue == Mail && repetition:
@@ -166,6 +169,24 @@ func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 		e.budget.charge(now, u, air*7/8+e.within(air/4)) // two senders must not stay in step
 	}
 	e.budget.turns[queue] = now
+}
+
+// addRiders adds feedback to the frame of a job. A short message carries it only if that is due
+// soon or the node is strained, and the reserve for urgent frames carries none but their own.
+func (e *Engine) addRiders(now Time, b *builder, j *job) {
+	if e.gate.closed {
+		e.notices.fill(b, Urgent)
+		return
+	}
+	if e.budget.ownStrain > 0 && now >= e.budget.ready(useMailFeedback) {
+		before := e.meter.air(b.size())
+		e.in.review(now, &e.near, e.host.Wants)
+		e.fillPacketWants(now, b, e.in.foremost(), Mail)
+		e.budget.charge(now, useMailFeedback, e.meter.air(b.size())-before)
+	}
+	if !j.express() || e.budget.strain > 0 || e.notices.due(Mail) <= now+e.timing().busy {
+		e.notices.fill(b, Kept)
+	}
 }
 
 // fillPacketFeedback varies the order of its parts and of the holders that it asks, so that no

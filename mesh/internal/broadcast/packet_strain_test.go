@@ -87,3 +87,60 @@ func TestABurstStrainsTheRelaysAndTheirNeighboursForAnHour(t *testing.T) {
 		}
 	}
 }
+
+func TestARelayedFlashOvertakesTheTextsOfItsRelay(t *testing.T) {
+	for seed := range uint64(10) {
+		w := newBand(t, band{nodes: 5, lora: air.LongFast, duty: 100, reach: 1}, seed)
+		w.run(2 * time.Hour)
+		relay, from := w.all[2], w.all[1]
+		for range 20 {
+			relay.write(Mail, textSize)
+		}
+		w.run(5 * sec)
+		flash := w.invent(Key(w.rand.Uint64()), Urgent, textSize)
+		relay.hear(from.cfg.Self, packetOf(false, record{kind: kindBundle, class: Urgent, note: []byte{1}, data: w.bodies[flash.Key]}))
+		before := relay.seq
+		for start := w.now; !relay.out.hasSent(flash.Key) && w.now < start+minute; {
+			w.run(100 * time.Millisecond)
+		}
+		// One text may go while the FLASH is written to disk, and one frame in five is kept for feedback.
+		if got, most := relay.seq-before, uint16(3); got > most || !relay.out.hasSent(flash.Key) {
+			t.Errorf("seed %d: the FLASH was not among the relay's next %d frames; it has sent %d", seed, most, got)
+		}
+	}
+}
+
+func TestPrekeysCrossBesideAStrainedRelay(t *testing.T) {
+	w := newBand(t, band{nodes: 5, lora: air.LongFast, duty: 50, reach: 2}, 1)
+	w.run(20 * minute)
+	w.every(30*sec, 2*time.Hour, func() { w.all[2].write(Mail, textSize) })
+	w.run(30 * minute)
+	asker, holder := w.all[0], w.all[1]
+	if got, want := asker.budget.strain, fullStrain; got != want {
+		t.Fatalf("strain = %d, want %d", got, want)
+	}
+	prekey := w.invent(Key(w.rand.Uint64()), Control, textSize)
+	holder.got[prekey.Key] = w.now
+	holder.hold(w.now, prekey)
+	w.run(45 * minute)
+	if !asker.has(prekey.Key) {
+		t.Error("a prekey has not reached a neighbour in 45 minutes, want it after two beacons")
+	}
+}
+
+func TestSilentReadersKeepTheirRepetitions(t *testing.T) {
+	w := newBand(t, band{nodes: 3, lora: air.LongFast, duty: 50}, 1)
+	w.run(time.Hour)
+	for _, s := range w.all[1:] {
+		s.silent = w.now + 10*time.Hour
+	}
+	w.run(10 * minute)
+	const texts = 8
+	for range texts {
+		w.all[0].write(Mail, textSize)
+		w.run(2 * minute)
+	}
+	if got, want := w.bytes[kindBundle]/textSize, 3*texts; got != want {
+		t.Errorf("%d copies of %d texts were sent, want %d", got, texts, want)
+	}
+}

@@ -38,16 +38,16 @@ func (e *Engine) expectedWait(now Time) time.Duration {
 	if e.cfg.Packet == nil {
 		return 0
 	}
-	own := e.ownWait(now)
+	own := e.dutyWait(now)
 	if e.budget.strain < highStrain {
 		return own
 	}
 	return own + max(e.relaysDelay(now), e.relaysSilence(now))
 }
 
-// ownWait is the time until the duty cycle has room for this node's waiting messages and one more.
+// dutyWait is the time until the duty cycle has room for this node's waiting messages and one more.
 // The gate knows better after a restart, which empties the log.
-func (e *Engine) ownWait(now Time) time.Duration {
+func (e *Engine) dutyWait(now Time) time.Duration {
 	b := &e.budget
 	needed := b.frame
 	for _, j := range e.out.jobs {

@@ -110,7 +110,7 @@ func TestFlashPassesAnOverloadedSquad(t *testing.T) {
 	const every = 30 * time.Minute
 	var delays []time.Duration
 	for seed := range uint64(3) {
-		w := threeHops(140, seed+1)
+		w := threeHops(160, seed+1)
 		var alerts []*text
 		w.play(t.Context(), func(w *world) []writer {
 			nodes := newOutriders(w)
@@ -133,9 +133,10 @@ func TestFlashPassesAnOverloadedSquad(t *testing.T) {
 		}
 	}
 	slices.Sort(delays)
-	p50, p90 := delays[len(delays)/2], delays[len(delays)*9/10]
-	t.Logf("FLASH: p50 %v, p90 %v, slowest %v", p50, p90, delays[len(delays)-1])
-	if p50 > 10*time.Second || p90 > time.Minute {
-		t.Errorf("FLASH: p50 %v and p90 %v, want at most 10 s and 1 min", p50, p90)
+	p50, p90, slowest := delays[len(delays)/2], delays[len(delays)*9/10], delays[len(delays)-1]
+	t.Logf("FLASH: p50 %v, p90 %v, slowest %v", p50, p90, slowest)
+	// Where all copies and answers are lost, one of the next beacons shows the difference.
+	if p50 > 10*time.Second || p90 > time.Minute || slowest > 15*time.Minute {
+		t.Errorf("FLASH: p50 %v, p90 %v, slowest %v; want at most 10 s, 1 min and 15 min", p50, p90, slowest)
 	}
 }
