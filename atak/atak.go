@@ -198,6 +198,8 @@ type Message struct {
 	// Step is set for a text that takes, ends or reopens a report. It may arrive as read, but
 	// clients and feeds still need it.
 	Step bool
+	// Medevac is set for a text that is a MEDEVAC report.
+	Medevac bool
 
 	// Symbol is set for a text that is a report with a place. Clients also get it as a mark, with
 	// this event's type, point, details and stale time.

@@ -58,12 +58,16 @@ func (gu *feedGroup) Host(ctx context.Context) (hq.Host, error) {
 	if !ok {
 		return nil, ErrRefused
 	}
-	h := &gatewayHost{Gates: gu.Gates, user: user, self: us.self, registry: us.registry, files: us.files, board: us.board, clients: us.clients, over: us.over}
+	h := gu.newHost(us, user)
 	if _, err := h.Members(ctx); err != nil {
 		return nil, err
 	}
 	gu.host.Store(h)
 	return h, nil
+}
+
+func (gu *feedGroup) newHost(us *userSession, user gatewayAccount) *gatewayHost {
+	return &gatewayHost{Gates: gu.Gates, user: user, self: us.self, registry: us.registry, files: us.files, board: us.board, clients: us.clients, over: us.over}
 }
 
 // toGateway passes on a message of the gateway user. Of the positions in groups, it passes on only
@@ -149,7 +153,7 @@ func (h *gatewayHost) Members(ctx context.Context) (out []hq.Member, err error) 
 		gateways := h.user.Gateways(p.ID)
 		all = append(all, gateways...)
 		if slices.Contains(gateways, h.self.ID) {
-			out = append(out, hq.Member{UID: p.uid(), Name: p.Name, Shared: len(gateways) > 1})
+			out = append(out, hq.Member{UID: p.uid(), Name: p.Name, Shared: len(gateways) > 1, Emergencies: exportsEmergencies(h.user, p.ID)})
 		}
 	}
 	slices.Sort(all)
@@ -190,6 +194,7 @@ func (m Message) forGateway(clockAhead time.Duration) hq.Message {
 		out.Text = m.Text
 	}
 	out.Note = m.warnings()
+	out.OfEmergency = m.Medevac || m.Step
 	out.Edited = !m.Edited.IsZero()
 	if out.Edited {
 		out.Note += "[edited] "

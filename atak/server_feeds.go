@@ -18,6 +18,7 @@ import (
 	"outrider/atak/object"
 	"outrider/atak/pki"
 	"outrider/atak/stream"
+	"outrider/mesh/wake"
 )
 
 // Gates holds the callbacks, beyond Accounts, through which feeds consult the node. A feed
@@ -53,6 +54,8 @@ type gates struct {
 	ids      *recentByID[MessageID] // the original ids of chats whose id the method rename changed, by user and new id
 
 	attached atomic.Pointer[feedGroup] // the feed that carries contacts, if any
+
+	emergencyNews wake.Signal // an alert or a MEDEVAC has changed
 
 	mu      sync.Mutex
 	outlets map[*feedGroup]bool  // the feeds that forward a group's traffic out of the network
@@ -253,11 +256,17 @@ func (g *gates) listening(user PersonID, in ConversationID) (out []*feedGroup) {
 // messageToFeeds passes a message in one of the gateway user's groups to the feeds that forward it.
 func (s *Server) messageToFeeds(user PersonID, m Message) {
 	s.gates.Load().toGateway(user, m)
+	if m.Medevac || m.Step {
+		s.gates.Load().noteEmergency()
+	}
 	for _, gu := range s.gates.Load().listening(user, m.Group.In) {
 		if m.Out {
 			m.Peer = gu.place.Load().user
 		}
 		if gu.isFromGateway(m.Peer.ID) || m.Kind == Place && gu.gateway.Load() != nil { // only its members' positions leave
+			continue
+		}
+		if m.Medevac && gu.gateway.Load() != nil && gu.listsEmergencies() {
 			continue
 		}
 		e, ok := s.eventOf(m)
@@ -274,7 +283,14 @@ func (s *Server) messageToFeeds(user PersonID, m Message) {
 
 // itemToFeeds passes a map object in one of the gateway user's groups to the feeds that forward it.
 func (s *Server) itemToFeeds(user PersonID, it Item) {
+	isAlert := it.Personal && it.Space == object.Space
+	if isAlert {
+		s.gates.Load().noteEmergency()
+	}
 	for _, gu := range s.gates.Load().listening(user, it.In) {
+		if isAlert && gu.listsEmergencies() {
+			continue
+		}
 		if e, ok := s.objectEvent(it); ok && !gu.isFromGateway(it.Author.ID) {
 			gu.hear(feed.Word{Event: e, Group: string(it.In), From: it.Author.uid(), Clear: gu.Clear(it.In)})
 		}
@@ -290,6 +306,8 @@ type feedGroup struct {
 	heard      *recentByID[bool]     // texts that were forwarded already
 	place      atomic.Pointer[place] // the user and group that find last resolved
 
+	watchesEmergencies atomic.Bool // see WatchEmergencies
+
 	// These are set only for the feed that carries contacts.
 	gateway atomic.Pointer[hq.Gateway]
 	host    atomic.Pointer[gatewayHost]
@@ -302,8 +320,9 @@ type feedGroup struct {
 }
 
 type place struct {
-	user Person
-	in   ConversationID
+	user           Person
+	in             ConversationID
+	hasEmergencies bool // the user is an emergencyAccount
 }
 
 // open returns the user's session. When a certificate is withdrawn, the session ends and must
@@ -364,7 +383,8 @@ func (gu *feedGroup) find(ctx context.Context) (*userSession, Group, error) {
 	if err != nil || !g.MayWrite {
 		return nil, Group{}, errNoGroup // the title stays out of the log
 	}
-	gu.place.Store(&place{us.self, g.In})
+	_, hasEmergencies := us.user.(emergencyAccount)
+	gu.place.Store(&place{us.self, g.In, hasEmergencies})
 	return us, g, nil
 }
 

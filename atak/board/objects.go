@@ -333,10 +333,12 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 	}
 	old, oldEvent := pick(slices.DeleteFunc(items, func(it Item) bool { return !it.Mine || !it.isIn(to) }))
 	age := o.Now().Sub(old.Changed)
+	// A feed may relabel its alert, such as when it is unconfirmed, and keep it from expiring.
+	amended := draft.Alert && from == nil && oldEvent != nil && (oldEvent.Callsign() != e.Callsign() || age > object.AlertLife/2)
 	o.mu.Lock()
 	delete(o.waiting, objectKey{e.UID, to})
 	switch {
-	case oldEvent == nil || old.Failed && !draft.Alert:
+	case oldEvent == nil, old.Failed && !draft.Alert, amended:
 	case draft.Alert && !alertChanged(oldEvent, &e, age), object.Same(*oldEvent, e) && (age < duplicateTime || isMoving && age < oldEvent.Span()/2):
 		body = nil
 	case isMoving && age < o.Interval && len(o.waiting) < maxWaiting:

@@ -72,6 +72,7 @@ func TestMarkersOfASlowFeedGetTheNodesTime(t *testing.T) {
 		r := new(room)
 		f, _ := r.feed(t, "udp://127.0.0.1?mesh=60")
 		o := f.newOutlet(nil)
+		o.emergencies = o.newEmergencies()
 		running(t, o.run)
 		age := func(e cot.Event) time.Duration {
 			o.fromServer(t.Context(), job{Event: e})

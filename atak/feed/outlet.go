@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/hq"
 	"outrider/atak/internal/uplink"
 	"outrider/atak/stream"
 	"outrider/mesh/wake"
@@ -21,6 +22,8 @@ type outlet struct {
 	*intake
 	out    *lane       // rate-limited queue of events to export
 	raised wake.Signal // an alert became active
+	// emergencies is set for a server feed, and takes the alerts' place if the Group can list them.
+	emergencies *hq.Emergencies
 
 	mu     sync.Mutex
 	heard  memory[digest, heard]  // imported events, by uid

@@ -55,7 +55,7 @@ func (o *outlet) newGateway() *hq.Gateway {
 	}
 	files := o.atPort(o.Connection.FilesPort)
 	g := hq.New(hq.Config{
-		Open: user.Host, Dial: o.dial, FilesAddress: files, Losses: o.Losses,
+		Open: user.Host, Dial: o.dial, FilesAddress: files, Losses: o.Losses, Cancelled: o.emergencies.HearArchived,
 		DialFiles: func(ctx context.Context) (net.Conn, error) {
 			return o.dialAt(ctx, net.Dialer{Control: inflight.StartSmall}, files)
 		},
@@ -87,6 +87,7 @@ func (o *outlet) export(j job, isRepetition bool) {
 func (o *outlet) fromServer(ctx context.Context, j job) {
 	g := o.people.Load()
 	j.Detail = slices.DeleteFunc(j.Detail, func(d cot.Element) bool { return d.Name == hq.ContactMark })
+	j.Event = o.emergencies.Hear(j.Event)
 	if g != nil {
 		g.Hear(ctx, j.Event)
 		if strings.HasPrefix(subjectUID(&j.Event), ourUID) || kindOf(&j.Event) == stream.File {

@@ -38,14 +38,17 @@ func (f *Feed) upstream(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer o.group.Close()
 	defer workers.Wait()
+	o.emergencies = o.newEmergencies()
 	if g := o.newGateway(); g != nil {
 		f.people.Store(g)
 		workers.Go(func() { g.Run(ctx) })
 	}
+	workers.Go(func() { o.emergencies.Run(ctx) })
 	workers.Go(func() { o.run(ctx) })
 	workers.Go(func() { // keeps the gateway user's session open, or no events would arrive
 		follow(ctx, o.group, func() error {
 			_, _, err := o.group.Look(ctx)
+			o.emergencies.Wake()
 			return err
 		})
 	})
@@ -66,6 +69,7 @@ func (o *outlet) newConn(ctx context.Context, name string, previous *uplink.Conn
 	if g := o.people.Load(); g != nil {
 		up = g.Connected
 	}
+	defer o.emergencies.Disconnected()
 	return uplink.New(ctx, uplink.Config{
 		Dial: o.dial, Hello: uplink.Hello(ourUID+".feed."+name, "Outrider-"+name), Previous: previous, Up: up, Serve: o.serve,
 		ClockAhead: func() time.Duration { return time.Until(o.now()).Round(time.Second) },
@@ -88,6 +92,7 @@ func (f *Feed) serverName() string {
 func (o *outlet) serve(ctx context.Context, conn *uplink.Conn) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
+	o.emergencies.Connected(conn)
 	workers.Go(func() { o.reportFaults(ctx, o.group) })
 	workers.Go(func() {
 		o.repeatAlerts(ctx, func(alerts []job) {

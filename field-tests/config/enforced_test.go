@@ -100,7 +100,8 @@ var proofs = map[string]struct {
 	"confirm-within":    {list: []proof{{"own", "api", "node TestObligationsLastUntilSettled"}}, oneEnd: shownOnly},
 	"phone-apps":        {list: []proof{{"own", "api", "node TestPhoneAppTokensAreNarrowAndRevocable"}}, oneEnd: ownLogin},
 
-	"tak-gateway": {list: append(both("command atak", "field-tests/atak/feeds TestHeadquarters"), proof{"far", "atak", "atak/internal/hq TestOnlyInformedMembersDataLeaves"})},
+	"tak-emergencies": {list: []proof{{"far", "command atak", "field-tests/atak/feeds TestEmergenciesAtHeadquarters"}}, oneEnd: "it rules what a gateway forwards"},
+	"tak-gateway":     {list: append(both("command atak", "field-tests/atak/feeds TestHeadquarters"), proof{"far", "atak", "atak/internal/hq TestOnlyInformedMembersDataLeaves"})},
 	"meshtastic-bridge": {list: append(both("chat", users+"TestOnlyWhoKnowsOfTheBridgeWritesPublicTexts"), proof{"own", "page", onPage},
 		proof{"far", "command", "field-tests/radios TestBridgeToAPlainChannel"})},
 }

@@ -20,6 +20,8 @@ type Policy struct {
 	ReaderIgnored  bool // an admin without all roles named an archive user, which is ignored
 
 	AudienceIgnored bool // such an admin added readers to the default rooms, which is ignored
+
+	EmergenciesUndecided bool // the policy names a TAK gateway, and does not say whether emergencies leave
 }
 
 // checkPolicy reports policies that are corrupt, conflicting, outdated or partly ignored.
@@ -43,6 +45,9 @@ func checkPolicy(_ context.Context, e Env) (out []Finding) {
 		}
 		if p.AudienceIgnored {
 			out = append(out, found("audience-ignored", "group", p.Group))
+		}
+		if p.EmergenciesUndecided {
+			out = append(out, found("tak-emergencies-undecided", "group", p.Group))
 		}
 		if past := e.Now().Sub(p.Expires); !p.Expires.IsZero() && past > 0 {
 			out = append(out, found("policy-past-date", "group", p.Group, "version", version, "days", formatDays(past)))

@@ -307,9 +307,11 @@ func (d Service) fill(c *policy.Config, q NewConfig) error {
 	if err != nil {
 		return err
 	}
+	hadGateway := c.Switches.TAKGateways != ""
 	if err := setSwitches(c, q); err != nil {
 		return err
 	}
+	defaultTAKEmergencies(&c.Switches, hadGateway, q)
 	if err := d.fillReader(c, q.Compliance); err != nil {
 		return err
 	}

@@ -31,3 +31,17 @@ func (d Service) withGatewayIDs(q NewConfig) (NewConfig, error) {
 	q.Settings[option] = strings.Join(ids, ",")
 	return q, nil
 }
+
+// defaultTAKEmergencies lets emergencies leave when a group gets a gateway, and forgets that when it
+// loses the last. A group that has one already exports no more unless q asks for it.
+func defaultTAKEmergencies(s *policy.Switches, hadGateway bool, q NewConfig) {
+	_, asked := q.Settings["tak-emergencies"]
+	hasGateway := s.TAKGateways != ""
+	switch {
+	case asked || hasGateway == hadGateway || s.TAKEmergencies == policy.Off:
+	case hasGateway:
+		s.TAKEmergencies = policy.On
+	default:
+		s.TAKEmergencies = ""
+	}
+}

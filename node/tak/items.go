@@ -58,7 +58,7 @@ func (u *account) PutItem(ctx context.Context, d atak.ItemDraft) (atak.Item, err
 	if d.To == "" {
 		err = u.bridge.permitted(u.id)
 	} else {
-		draft.To, err = u.address(d.To)
+		draft.To, err = u.routeItem(ctx, d)
 	}
 	if err != nil {
 		return atak.Item{}, err

@@ -54,6 +54,7 @@ func messageOf(m chat.Message) atak.Message {
 	case m.Type == chat.TypeText:
 		out.Kind = atak.Text
 		_, out.Step = reportstep.Parse(m.Text)
+		out.Medevac = isMedevac(m)
 	case m.Type == chat.TypeFile && m.File != nil:
 		out.Kind = atak.Package
 		out.File = fileOf(m)

@@ -54,6 +54,9 @@ type Switches struct {
 	// TAKGateways lists, with commas, the ids of the users who may forward the user's name, position
 	// and addressed messages to a TAK server.
 	TAKGateways string
+	// TAKEmergencies is On if those users also forward the user's SOS and MEDEVAC. It is empty until
+	// an admin decides, which counts as Off.
+	TAKEmergencies string
 
 	// Logins. A number that is 0 sets no rule.
 	PasswordLength, PasswordClasses uint16 // minimums for a new password
@@ -155,6 +158,9 @@ var Table = []Switch{
 	{Name: "tak-gateway", key: 31, Privileged: true, field: gatewayUsers(func(c *Config) *string { return &c.Switches.TAKGateways }),
 		Help: "gateway users who connect the members to a TAK server, without end-to-end encryption; with commas; none",
 		Says: "names, positions and messages for a TAK server LEAVE END-TO-END ENCRYPTION at the gateway users %s"},
+	{Name: "tak-emergencies", key: 82, bitOf: 31, Privileged: true, field: consent(func(c *Config) *string { return &c.Switches.TAKEmergencies }),
+		Help: "on, off or unset: the gateways forward an SOS or MEDEVAC for everybody or for them; a group's first --tak-gateway sets on",
+		Says: "forwarding an SOS or MEDEVAC to the TAK server, WITHOUT END-TO-END ENCRYPTION, is %s"},
 	{Name: "read-receipts", key: 3, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoReadReceipts }),
 		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},
 	{Name: "confirm-within", key: 32, field: grace(func(c *Config) *time.Duration { return &c.Switches.ConfirmWithin }),

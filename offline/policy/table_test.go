@@ -59,6 +59,7 @@ var examples = map[string][3]string{
 	"release-key":      {builderKey, "none", builderKey},
 
 	"meshtastic-bridge": {"Aid@aaaaaaaa\nTown@bbbbbbbb", "Town@aaaaaaaa", "Aid@aaaaaaaa\nTown@aaaaaaaa"},
+	"tak-emergencies":   {"on", "off", "off"},
 	"tak-gateway":       {user(7).String(), user(8).String(), "none"},
 }
 

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +29,25 @@ func gatewayUsers(at func(*Config) *string) field {
 		return strings.Join(titles(ids), ","), nil
 	}
 	return fieldOf(Text, at, orNone, parse, intersectLists)
+}
+
+// consent is the field for On or Off, which is stored as "" while nobody has decided. Only On allows
+// anything, and Off is the strictest.
+func consent(at func(*Config) *string) field {
+	const unset = "unset"
+	parse := func(text string) (string, error) {
+		if text != On && text != Off && text != unset {
+			return "", errors.New("use on, off or unset")
+		}
+		return strings.TrimPrefix(text, unset), nil
+	}
+	stricter := func(a, b string) string {
+		if a == Off || b == On {
+			return a
+		}
+		return b
+	}
+	return fieldOf(Text, at, func(v string) string { return cmp.Or(v, unset) }, parse, stricter)
 }
 
 // allowsTAKGateways reports whether the option tak-gateway applies to a user. A full admin must

@@ -24,3 +24,21 @@ func TestOnlyAFullAdminConnectsUsersToATAKServer(t *testing.T) {
 		}
 	}
 }
+
+func TestEmergenciesLeaveOnlyIfAFullAdminAgreesForEachGroup(t *testing.T) {
+	on, undecided := set(t, "a", "tak-emergencies", On), set(t, "b", "files", Off)
+	limited := on
+	limited.Limited = true
+	for name, c := range map[string]struct {
+		versions []Version
+		want     string
+	}{
+		"a full admin":            {[]Version{on}, On},
+		"a limited admin":         {[]Version{limited}, ""},
+		"another undecided group": {[]Version{on, undecided}, ""},
+	} {
+		if got := Judge(c.versions).Policy(user(1)).TAKEmergencies; got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

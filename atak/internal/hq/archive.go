@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/object"
 )
 
 const (
@@ -21,7 +22,8 @@ const (
 	maxHandled     = 50 * maxPending
 )
 
-// An archiveSearch finds the texts, offers and receipts for some members in TAK Server's archive.
+// An archiveSearch finds the texts, offers and receipts for some members in TAK Server's archive, and
+// the alerts that were cancelled.
 // It reads backwards, so that it meets the beacon that reports an event as forwarded before the event.
 type archiveSearch struct {
 	members  []party
@@ -29,9 +31,16 @@ type archiveSearch struct {
 	isTagged func(*cot.Event) bool
 
 	handled map[string]bool
-	found   []missedEvent // newest first
+	found   []missedEvent            // newest first
+	alerts  map[string]archivedAlert // by uid
 	bytes   int
 	dropped int // events beyond the limits
+}
+
+// An archivedAlert is the last event of an alert.
+type archivedAlert struct {
+	time      time.Time
+	cancelled bool
 }
 
 type missedEvent struct {
@@ -67,6 +76,9 @@ func (s *archiveSearch) add(text []byte) {
 			s.handled[strings.Clone(key)] = true
 		}
 	}
+	if isBroadcastAlert(&e) {
+		s.addAlert(&e)
+	}
 	callsigns, uids, _ := e.Dests()
 	for _, m := range s.members {
 		if !slices.Contains(callsigns, m.Callsign) && !slices.Contains(uids, m.UID) || s.isTagged(&e) {
@@ -80,6 +92,17 @@ func (s *archiveSearch) add(text []byte) {
 			s.found = append(s.found, missedEvent{e, m.UID, key})
 			s.bytes += len(text)
 		}
+	}
+}
+
+func (s *archiveSearch) addAlert(e *cot.Event) {
+	if s.alerts == nil {
+		s.alerts = map[string]archivedAlert{}
+	}
+	last, known := s.alerts[e.UID]
+	fits := known || len(s.alerts) < maxPending && len(e.UID) <= maxID
+	if fits && e.Time.After(last.time) {
+		s.alerts[strings.Clone(e.UID)] = archivedAlert{e.Time, e.Type == object.Cancel}
 	}
 }
 

@@ -19,13 +19,14 @@ const (
 
 // A catchUp fetches what the server has received for members while they had no connection.
 type catchUp struct {
-	members  *members
-	election *election
-	server   *fileServer
-	worker   *worker
-	losses   *stream.Losses
-	isTagged func(*cot.Event) bool
-	table    table[map[string]time.Time]
+	members   *members
+	election  *election
+	server    *fileServer
+	worker    *worker
+	losses    *stream.Losses
+	isTagged  func(*cot.Event) bool
+	table     table[map[string]time.Time]
+	cancelled func(uid string, at time.Time) // Config.Cancelled
 
 	covered map[string]time.Time // by member: the server's time up to which a gateway has had their events
 	saved   time.Time
@@ -83,6 +84,11 @@ func (cu *catchUp) finish(Refusal) {
 	cu.search = nil
 	cu.missed = slices.DeleteFunc(s.found, func(e missedEvent) bool { return s.handled[e.key] })
 	slices.Reverse(cu.missed)
+	for uid, last := range s.alerts {
+		if last.cancelled {
+			cu.cancelled(uid, last.time)
+		}
+	}
 	for range s.dropped {
 		cu.losses.Add(stream.Other, stream.Full, 1)
 	}

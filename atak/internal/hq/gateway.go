@@ -20,6 +20,9 @@ type Config struct {
 	Dial, DialFiles func(context.Context) (net.Conn, error)
 	FilesAddress    string
 
+	// Cancelled is told of each alert whose last event in the server's archive is a cancellation.
+	Cancelled func(uid string, at time.Time)
+
 	Losses *stream.Losses
 }
 

@@ -6,8 +6,9 @@
 //
 // Guarantees:
 //
-//   - Only members' names, positions and addressed messages leave. The policy is checked before
-//     each is sent, and positions wait until the member has received a notice of this.
+//   - Only members' names, positions and addressed messages leave, and under a further option their
+//     [Emergencies]. The policy is checked before each is sent, and positions wait until the member
+//     has received a notice of this.
 //   - A message waits in the gateway user's history until its recipient confirms it, and is
 //     repeated only under the same id. No receipt is sent that the recipient did not cause.
 //   - Of the gateways at one server, one at a time represents a member or a room.
@@ -77,8 +78,9 @@ func (r Refusal) Error() string { return string(r) }
 
 // A Member is a user whose policy names this gateway.
 type Member struct {
-	UID, Name string
-	Shared    bool // the policy names other gateways too
+	UID, Name   string
+	Shared      bool // the policy names other gateways too
+	Emergencies bool // it lets their emergencies leave
 }
 
 // A Message is a text or file in a direct chat of the gateway user.
@@ -93,6 +95,8 @@ type Message struct {
 	File    bool
 	Partial bool // the file is still arriving
 	Urgency int
+	// OfEmergency is set for a MEDEVAC and for a report's step. They need no address: see Emergencies.
+	OfEmergency bool
 
 	Sent, Expires   time.Time
 	Delivered, Read bool

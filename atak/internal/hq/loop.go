@@ -67,6 +67,7 @@ func newLoop(c Config, p *ports, host Host) *loop {
 	l.catchUp = &catchUp{
 		members: l.members, election: l.election, server: files, worker: &worker{group: l.workers, finished: l.finished},
 		losses: c.Losses, isTagged: uplink.IsTagged, table: table[map[string]time.Time]{store, "hq/covered"},
+		cancelled: c.Cancelled,
 	}
 	l.catchUp.covered, _ = l.catchUp.table.get(coveredRecord)
 	return l
@@ -259,6 +260,7 @@ func (l *loop) represent(ctx context.Context) {
 		if m.Notice == "" {
 			l.members.inform(ctx, m)
 		}
+		l.members.informOfEmergencies(ctx, m)
 		switch {
 		case !l.election.holds(m.subject()):
 			m.disconnect()

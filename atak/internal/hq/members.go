@@ -27,12 +27,16 @@ const notice = "NOT END-TO-END ENCRYPTED: this gateway connects you to a TAK ser
 	"It forwards your name, the position of your TAK client, live positions that you share here, and texts and files for the server's people. " +
 	"To write to one of them, choose that contact, or begin a text here with [CALLSIGN]."
 
+const emergencyNotice = "An SOS or MEDEVAC that you send to everybody or to this gateway goes to everybody at the TAK server, with its position, NOT END-TO-END ENCRYPTED. " +
+	"Count on that only once this gateway says that it was sent."
+
 // An enrolment is the stored state of a member.
 type enrolment struct {
-	Notice   string // id of the message that tells the member what leaves
-	Informed bool   // it was delivered
-	List     string // digest of the contacts that the member was sent last
-	Listed   time.Time
+	Notice             string // id of the message that tells the member what leaves
+	Informed           bool   // it was delivered
+	List               string // digest of the contacts that the member was sent last
+	Listed             time.Time
+	KnowsOfEmergencies bool // the member was sent emergencyNotice since the policy last allowed that
 }
 
 type member struct {
@@ -125,13 +129,33 @@ func (ms *members) inform(ctx context.Context, m *member) {
 	case sent.Delivered:
 		m.Informed = true
 	case errors.Is(err, ErrGone), sent.Failed != "" && time.Since(sent.Sent) > time.Hour:
-		m.Notice, err = ms.host.SendText(ctx, m.UID, notice, "hq-"+rand.Text())
+		text := notice
+		if m.Emergencies {
+			text += " " + emergencyNotice
+		}
+		m.Notice, err = ms.host.SendText(ctx, m.UID, text, "hq-"+rand.Text())
+		m.KnowsOfEmergencies = m.Emergencies && err == nil
 	default:
 		return
 	}
 	if err == nil {
 		ms.table.set(m.UID, m.enrolment)
 	}
+}
+
+// informOfEmergencies adds to a member's notice when the policy begins to let emergencies leave.
+// They do not wait for its delivery.
+func (ms *members) informOfEmergencies(ctx context.Context, m *member) {
+	if m.KnowsOfEmergencies == m.Emergencies {
+		return
+	}
+	if m.Emergencies {
+		if _, err := ms.host.SendText(ctx, m.UID, emergencyNotice, "hq-"+rand.Text()); err != nil {
+			return // the next step tries again
+		}
+	}
+	m.KnowsOfEmergencies = m.Emergencies
+	ms.table.set(m.UID, m.enrolment)
 }
 
 // sendContacts gives a member the list of contacts if it has changed. Members write through the

@@ -110,6 +110,8 @@ func (ob *outbox) add(m Message) bool {
 		return false
 	case m.Out || m.Partial || settled || old != nil && old.key == key:
 		return false
+	case m.OfEmergency && old == nil:
+		return false
 	case !addressed && old == nil && (ob.members.byUID[m.Peer] == nil || m.Read): // for the gateway user in person
 		return false
 	case old == nil && len(ob.pending) >= maxPending:
@@ -169,7 +171,7 @@ func (ob *outbox) step(ctx context.Context) {
 		case o.Failed != "":
 			ob.fail(ctx, o, stream.Forbidden, o.fate()+": "+o.Failed)
 		case o.to == "":
-			ob.fail(ctx, o, stream.NoReceiver, o.fate()+": begin the text or the file's name with [CALLSIGN]")
+			ob.fail(ctx, o, stream.NoReceiver, o.fate()+": begin the text or the file's name with [CALLSIGN], or send a report with --contact CALLSIGN")
 		case to == nil:
 			ob.fail(ctx, o, stream.NoReceiver, o.fate()+": this gateway has not seen that callsign at the server")
 		case o.expiresWithin(0):

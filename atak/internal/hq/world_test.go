@@ -53,6 +53,9 @@ type fakeNode struct {
 	// intercept, if set, gets each HTTPS request. It returns a status, or 0 to let the server answer.
 	intercept atomic.Pointer[func(*http.Request) int]
 
+	emergencies *Emergencies
+	stored      storedEmergencies
+
 	oneConnection atomic.Bool // the server accepts only the feed's
 }
 
@@ -181,7 +184,7 @@ func (n *fakeNode) lines() []string {
 }
 
 func newNode(t *testing.T, s *takserver.Server, name string) *fakeNode {
-	n := &fakeNode{name: name, server: s, path: &takserver.Path{Server: s}, tables: map[string]map[string]string{}, members: []Member{{alice.UID, alice.Callsign, true}, {bob.UID, bob.Callsign, true}}}
+	n := &fakeNode{name: name, server: s, path: &takserver.Path{Server: s}, tables: map[string]map[string]string{}, members: []Member{{UID: alice.UID, Name: alice.Callsign, Shared: true}, {UID: bob.UID, Name: bob.Callsign, Shared: true}}}
 	n.start(t)
 	return n
 }
@@ -218,14 +221,17 @@ var isTagged = uplink.IsTagged
 
 // start runs a new Gateway on the node's stored state.
 func (n *fakeNode) start(t *testing.T) {
+	n.emergencies = n.newEmergencies()
 	g := New(Config{
-		Open: func(context.Context) (Host, error) { return n, nil }, Room: func(context.Context) string { return "room" },
+		Cancelled: n.emergencies.HearArchived,
+		Open:      func(context.Context) (Host, error) { return n, nil }, Room: func(context.Context) string { return "room" },
 		Dial: n.dialMember, DialFiles: n.dialFiles, FilesAddress: "server.test:8443", Losses: new(stream.Losses),
 	})
 	n.Gateway = g
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	all.Go(func() { g.Run(ctx) })
+	all.Go(func() { n.emergencies.Run(ctx) })
 	all.Go(func() { n.runFeed(ctx, g) })
 	n.stop = func() {
 		cancel()
@@ -238,6 +244,10 @@ func (n *fakeNode) start(t *testing.T) {
 // runFeed keeps the feed's connection, as package feed does.
 func (n *fakeNode) runFeed(ctx context.Context, g *Gateway) {
 	hear := func(e cot.Event, _ int) {
+		e = n.emergencies.Hear(e)
+		if isBroadcastAlert(&e) {
+			n.importAlert(e)
+		}
 		g.Hear(ctx, e)
 		if e.Type == typeChat && !isTagged(&e) {
 			g.Relay(Broadcast{Key: e.UID, Forward: func() { _ = n.note("room", e.Find("remarks").Text) }})
@@ -247,11 +257,13 @@ func (n *fakeNode) runFeed(ctx context.Context, g *Gateway) {
 	for ctx.Err() == nil {
 		conn = uplink.New(ctx, uplink.Config{
 			Dial: n.path.Dial, Hello: uplink.Hello("OUTRIDER.feed."+n.name, n.name), ClockAhead: n.ClockAhead,
+			Serve:    func(_ context.Context, c *uplink.Conn) { n.emergencies.Connected(c) },
 			Previous: conn, Up: g.Connected, Hear: hear, Drop: func(stream.Kind, stream.Reason) {},
 		})
 		_ = conn.Run()
 		n.feedEnds.Add(1)
 		g.Disconnected()
+		n.emergencies.Disconnected()
 		n.path.WaitRestored(ctx)
 		select {
 		case <-time.After(time.Second):

@@ -31,6 +31,8 @@ type NewReport struct {
 	Form   string            `json:"form"`
 	Fields map[string]string `json:"fields"`        // by label
 	Ask    []string          `json:"ask,omitempty"` // names or ids of those who must act
+	// Contact is the callsign of a person at a TAK server. The recipient must be their gateway.
+	Contact string `json:"contact,omitempty"`
 }
 
 // ReportForms is the response of GET /v1/reports/forms.

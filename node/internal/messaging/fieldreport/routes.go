@@ -37,7 +37,8 @@ func Routes(rules func(identity.UserID) policy.Switches, here func() (chat.Locat
 		Summary: "Send a report", Request: wire.NewReport{}, Response: wire.Message{}, Status: 201, Idempotent: true,
 		Text: "Sends the `form` as a text. `to` or `in` names the recipients as for a text, and `in` may be " +
 			"`everybody`. `precedence` defaults to the form's. `fields` has the answers by label, in any case, each of at most 300 characters. " +
-			"A brevity code can replace an option's name. `ask` names the recipients who must act, in place of those of the policy.\n\n" +
+			"A brevity code can replace an option's name. `ask` names the recipients who must act, in place of those of the policy. " +
+			"`contact` addresses it to a person at a TAK server, as an ordinary text to their gateway.\n\n" +
 			"`Time` and `Callsign` are filled in if they are missing. So is `Location`, if the node's receiver has a fix and the user is a " +
 			"member who may share positions.",
 	})
@@ -119,10 +120,31 @@ func (s service) send(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	m, err := r.Session.Send(r.Context(), chat.Draft{
+	d := chat.Draft{
 		To: to, Text: format(f, a) + named, Precedence: precedence, TTL: ttl, Once: once, Request: fmt.Sprintf("%s %q", f.Name, in.Fields) + named,
 		Ask:     IsUrgent(f.Name, precedence) || named != "" || namesRecipient(r, to, f.MustAct), // earlier releases can only acknowledge
 		Relayed: true,                                                                            // a grid that the node has filled in must not cross a room's unencrypted bridge
-	})
+	}
+	if in.Contact != "" {
+		if err := s.addressToContact(&d, r.User, in.Contact); err != nil {
+			return err
+		}
+	}
+	m, err := r.Session.Send(r.Context(), d)
 	return httpd.Created(w, r, m, err)
+}
+
+// addressToContact makes a report a text for a person at a TAK server.
+func (s service) addressToContact(d *chat.Draft, user identity.UserID, callsign string) error {
+	gateways := strings.Split(s.rules(user).TAKGateways, ",")
+	if d.To.Kind != identity.Direct || !slices.Contains(gateways, d.To.User().String()) {
+		return invalid("send a report for a contact to a gateway user whom your policy names; nothing was sent")
+	}
+	if callsign != oneLine(callsign) || strings.ContainsAny(callsign, "[]") {
+		return invalid("give the contact's callsign without brackets; nothing was sent")
+	}
+	d.Text = "[" + callsign + "] " + d.Text
+	d.Request += " to " + callsign
+	d.Ask = false // the contact's receipts confirm it, and a gateway acknowledges nothing
+	return nil
 }

@@ -63,7 +63,7 @@ func possibleAnswers(field wire.ReportField) string {
 
 func formSendCmd(a *cli.App) *cobra.Command {
 	var flags sendFlags
-	var to string
+	var to, contact string
 	var ask []string
 	c := &cobra.Command{
 		Use: "send FORM [FIELD=ANSWER]...", Short: "Send a report",
@@ -77,7 +77,7 @@ receiver has a fix. "outrider form fields" lists the fields.`,
 			if err != nil {
 				return err
 			}
-			in := wire.NewReport{Draft: draftTo(to, precedence, ttl), Form: args[0], Fields: map[string]string{}, Ask: ask}
+			in := wire.NewReport{Draft: draftTo(to, precedence, ttl), Form: args[0], Fields: map[string]string{}, Ask: ask, Contact: contact}
 			if !cmd.Flags().Changed("to") {
 				in.In = wire.Everybody
 			}
@@ -94,6 +94,7 @@ receiver has a fix. "outrider form fields" lists the fields.`,
 	flags.add(c)
 	c.Flags().Lookup("precedence").Usage = "routine, priority, immediate or flash (default: the form's)"
 	c.Flags().StringVar(&to, "to", "", "who gets it: a person, group:TITLE or room:TITLE")
+	c.Flags().StringVar(&contact, "contact", "", "the callsign of a person at a TAK server; --to names their gateway")
 	c.Flags().StringArrayVar(&ask, "ask", nil, "a recipient who must act; repeatable (default: those of the policy)")
 	return c
 }

@@ -131,7 +131,8 @@ func inspectDataDir(dir string) doctor.Folder {
 	f.Damaged, f.Repaired = damageOf(g.Damaged), damageOf(g.Repairs)
 	for _, p := range g.Policies {
 		f.Policies = append(f.Policies, doctor.Policy{Group: p.Group, Version: p.Sequence, Seen: p.Seen, Source: p.Source.String(), Expires: p.Expires, Conflict: len(p.Against) > 0,
-			Merged: p.Merged, ReaderUnpinned: !p.Compliance.IsZero() && !p.Pinned(), ReaderIgnored: p.ReaderIgnored, AudienceIgnored: p.AudienceIgnored})
+			Merged: p.Merged, ReaderUnpinned: !p.Compliance.IsZero() && !p.Pinned(), ReaderIgnored: p.ReaderIgnored, AudienceIgnored: p.AudienceIgnored,
+			EmergenciesUndecided: p.Switches.TAKGateways != "" && p.Switches.TAKEmergencies == ""})
 	}
 	switch {
 	case g.Absent:

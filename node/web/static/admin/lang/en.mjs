@@ -619,6 +619,7 @@ export default {
   'admin.switch.archive-absent': 'Without the archive: send, refuse or auto',
   'admin.switch.compact': 'Compact messages: on, off or auto',
   'admin.switch.meshtastic-bridge': 'Public Meshtastic rooms (CHANNEL@NODE)',
+  'admin.switch.tak-emergencies': 'SOS and MEDEVAC go to the TAK server (not end-to-end): on or off',
   'admin.switch.tak-gateway': 'Gateway users for a TAK server (not end-to-end)',
   'admin.act.atak_server': 'TAK server set up',
   'admin.tak': 'TAK server',

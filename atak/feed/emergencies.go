@@ -1,0 +1,35 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"outrider/atak/cot"
+	"outrider/atak/internal/hq"
+	"outrider/mesh/wake"
+)
+
+// An emergencyGroup is a Group whose user can list the stored emergencies.
+type emergencyGroup interface {
+	EmergencyHost(context.Context) (hq.EmergencyHost, error)
+	WatchEmergencies() *wake.Signal
+}
+
+// newEmergencies returns the part of a server feed that carries emergencies as state. It stays idle
+// for a Group that cannot list them, whose alerts the outlet repeats from memory.
+func (o *outlet) newEmergencies() *hq.Emergencies {
+	c := hq.EmergencyConfig{
+		Open:    func(context.Context) (hq.EmergencyHost, error) { return nil, errors.ErrUnsupported },
+		Changed: new(wake.Signal).Next, Now: o.now, Server: "hq",
+		Import: func(e cot.Event) { o.carry(job{Event: e, size: len(e.XML())}) },
+	}
+	if group, ok := o.group.(emergencyGroup); ok {
+		c.Open, c.Changed = group.EmergencyHost, group.WatchEmergencies().Next
+	}
+	if o.Connection == nil { // other nodes import as users whom no policy names
+		c.Server = fmt.Sprintf("%08x", uint32(digestOf(o.Remote)))
+		c.IsImported = o.wasImported
+	}
+	return hq.NewEmergencies(c)
+}

@@ -1,0 +1,162 @@
+package hq
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
+)
+
+// emergencyPoll is the time between two steps while an emergency is active or has just ended.
+const emergencyPoll = 5 * time.Second
+
+// An Emergency is an alert or a MEDEVAC that the gateway user has stored. Its times are by the node's clock.
+type Emergency struct {
+	ID      string // unique at this node
+	Episode uint64 // differs if its sender has ended it and used its id again
+	Version uint64 // higher after each change, also at other gateways
+	Raised  time.Time
+	// Expires is how long it counts as active while it is missing from the list. A policy can hide an alert.
+	Expires time.Time
+	Ended   bool
+
+	UID    string     // at the server
+	Marker *cot.Event // the alert, or the CASEVAC; nil for a MEDEVAC without a position
+	Text   string     // of a MEDEVAC
+
+	Sender, Name string // its sender's uid and name
+	Tell         bool   // its sender expects the server to get it, and is told how far it has got
+	Withheld     string // why it may not leave; empty if it may
+}
+
+// An OwnAlert is an active alert that the gateway user has raised in the feed's room.
+type OwnAlert struct {
+	cot.Event
+	Age  time.Duration // of its stored version
+	Done bool          // a user has marked it as done
+}
+
+// An EmergencyHost is the unlocked gateway user.
+type EmergencyHost interface {
+	// Emergencies judges all stored emergencies by the current policies.
+	Emergencies(context.Context) ([]Emergency, []OwnAlert, error)
+	SendText(ctx context.Context, member, text, once string) (id string, err error)
+	Store() Store
+}
+
+// EmergencyConfig connects Emergencies to its feed.
+type EmergencyConfig struct {
+	Open func(context.Context) (EmergencyHost, error)
+	// Changed returns a channel that is closed when a stored emergency may have changed.
+	Changed func() <-chan struct{}
+	Now     func() time.Time // the node's clock
+	// Server identifies the server in stored data.
+	Server string
+	// Import queues an alert or a cancellation for the room, behind those from the server. It must not block.
+	Import func(cot.Event)
+	// IsImported reports whether an event has come from the server lately. It may be nil.
+	IsImported func(*cot.Event) bool
+}
+
+// Emergencies keeps a TAK server and the network agreed on which emergencies are active. It compares
+// the stored state with what it has sent and heard, so a lost event or a restart only causes a delay.
+// Every server feed runs one, also without a Gateway. It is safe for concurrent use.
+type Emergencies struct {
+	config  EmergencyConfig
+	imports *alertImports
+	conn    atomic.Pointer[uplink.Conn] // nil while the server is unreachable
+	echoes  chan cot.Event
+	woken   chan struct{}
+}
+
+// NewEmergencies returns Emergencies that are not running yet.
+func NewEmergencies(c EmergencyConfig) *Emergencies {
+	return &Emergencies{config: c, imports: newAlertImports(c), echoes: make(chan cot.Event, sendBurst), woken: make(chan struct{}, 1)}
+}
+
+// Wake asks for a step, such as after a change of policy. It does not block.
+func (em *Emergencies) Wake() {
+	select {
+	case em.woken <- struct{}{}:
+	default:
+	}
+}
+
+// Connected says that the server has accepted the feed's connection.
+func (em *Emergencies) Connected(conn *uplink.Conn) {
+	em.conn.Store(conn)
+	em.Wake()
+}
+
+// Disconnected says that the feed's connection has ended. Call it after the last Hear.
+func (em *Emergencies) Disconnected() {
+	em.conn.Store(nil)
+	em.imports.disconnected()
+	em.Wake()
+}
+
+// Hear takes each event from the feed's connection before it is imported, and returns the event to import.
+func (em *Emergencies) Hear(e cot.Event) cot.Event {
+	if e.Find(versionElement) != nil && uplink.IsTagged(&e) {
+		select {
+		case em.echoes <- e:
+		default: // it will be repeated
+		}
+	}
+	e, isNews := em.imports.hear(e)
+	if isNews {
+		em.Wake()
+	}
+	return e
+}
+
+// HearArchived takes a cancellation from the server's archive.
+func (em *Emergencies) HearArchived(uid string, cancelled time.Time) {
+	em.imports.hearArchived(uid, cancelled)
+	em.Wake()
+}
+
+// Run serves until ctx ends.
+func (em *Emergencies) Run(ctx context.Context) {
+	exports := newEmergencyExports(em.config)
+	for ctx.Err() == nil {
+		changed := em.config.Changed()
+		var poll <-chan time.Time
+		if busy := em.step(ctx, exports); busy {
+			poll = time.After(emergencyPoll)
+		}
+		pause := time.After(stepPause)
+		for due := false; !due; {
+			due = true
+			select {
+			case e := <-em.echoes:
+				due = exports.hear(&e)
+			case <-changed:
+			case <-em.woken:
+			case <-poll:
+			case <-ctx.Done():
+			}
+		}
+		select {
+		case <-pause:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// step reports whether another step is needed even if nothing happens.
+func (em *Emergencies) step(ctx context.Context, exports *emergencyExports) (busy bool) {
+	host, err := em.config.Open(ctx)
+	if err != nil {
+		return false // the feed reports the error, retries, and calls Wake
+	}
+	all, own, err := host.Emergencies(ctx)
+	if err != nil {
+		return true
+	}
+	importing := em.imports.step(own)
+	exporting := exports.step(ctx, host, em.conn.Load(), all)
+	return importing || exporting
+}
