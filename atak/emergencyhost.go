@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -65,7 +66,7 @@ func (gu *feedGroup) EmergencyHost(ctx context.Context) (hq.EmergencyHost, error
 	}
 	account, ok := us.user.(emergencyAccount)
 	if !ok {
-		return nil, ErrRefused
+		return nil, errors.ErrUnsupported
 	}
 	h := &emergencyHost{gatewayHost: gu.newHost(us, account), env: gu.env, account: account, hasGateway: gu.gateway.Load() != nil}
 	if _, err := h.Members(ctx); err != nil { // it also finds the other gateways

@@ -2,6 +2,7 @@ package hq
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +49,7 @@ type EmergencyHost interface {
 
 // EmergencyConfig connects Emergencies to its feed.
 type EmergencyConfig struct {
+	// Open returns errors.ErrUnsupported for a user who cannot list emergencies. Other errors are retried.
 	Open func(context.Context) (EmergencyHost, error)
 	// Changed returns a channel that is closed when a stored emergency may have changed.
 	Changed func() <-chan struct{}
@@ -120,12 +122,19 @@ func (em *Emergencies) HearArchived(uid string, cancelled time.Time) {
 
 // Run serves until ctx ends.
 func (em *Emergencies) Run(ctx context.Context) {
-	exports := newEmergencyExports(em.config)
+	exports, wasBusy := newEmergencyExports(em.config), false
 	for ctx.Err() == nil {
 		changed := em.config.Changed()
 		var poll <-chan time.Time
-		if busy := em.step(ctx, exports); busy {
+		busy, err := em.step(ctx, exports)
+		switch {
+		case busy, err != nil && wasBusy:
 			poll = time.After(emergencyPoll)
+			wasBusy = true
+		case err != nil && !errors.Is(err, errors.ErrUnsupported): // the feed reports it
+			poll = time.After(offlinePause)
+		default:
+			wasBusy = false
 		}
 		pause := time.After(stepPause)
 		for due := false; !due; {
@@ -147,16 +156,16 @@ func (em *Emergencies) Run(ctx context.Context) {
 }
 
 // step reports whether another step is needed even if nothing happens.
-func (em *Emergencies) step(ctx context.Context, exports *emergencyExports) (busy bool) {
+func (em *Emergencies) step(ctx context.Context, exports *emergencyExports) (busy bool, err error) {
 	host, err := em.config.Open(ctx)
 	if err != nil {
-		return false // the feed reports the error, retries, and calls Wake
+		return false, err
 	}
 	all, own, err := host.Emergencies(ctx)
 	if err != nil {
-		return true
+		return true, err
 	}
 	importing := em.imports.step(own)
 	exporting := exports.step(ctx, host, em.conn.Load(), all)
-	return importing || exporting
+	return importing || exporting, nil
 }

@@ -2,9 +2,11 @@ package hq
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +23,7 @@ type storedEmergencies struct {
 	ours    map[string]Emergency
 	theirs  map[string]importedAlert
 	changed wake.Signal
+	locked  atomic.Bool
 }
 
 type importedAlert struct {
@@ -33,7 +36,12 @@ func (n *fakeNode) newEmergencies() *Emergencies {
 		n.stored.ours, n.stored.theirs = map[string]Emergency{}, map[string]importedAlert{}
 	}
 	return NewEmergencies(EmergencyConfig{
-		Open:    func(context.Context) (EmergencyHost, error) { return n, nil },
+		Open: func(context.Context) (EmergencyHost, error) {
+			if n.stored.locked.Load() {
+				return nil, errors.New("locked")
+			}
+			return n, nil
+		},
 		Changed: n.stored.changed.Next, Now: time.Now, Server: "hq", Import: n.importAlert,
 	})
 }
@@ -160,6 +168,17 @@ func TestAnSOSAndItsEndOutlastOutagesAndRestarts(t *testing.T) {
 		if got := hq.countIn(5*time.Minute, "OUTRIDER.emergency"); got != 0 {
 			t.Errorf("got %d events long after the end, want 0", got)
 		}
+	})
+}
+
+func TestAnSOSLeavesAfterAFaultOfTheStore(t *testing.T) {
+	onServer(t, takserver.Taky, func(t *testing.T, n *fakeNode, hq *device) {
+		n.stored.locked.Store(true)
+		n.edit(unchanged)
+		hq.stay(moment)
+		n.stored.locked.Store(false)
+		hq.stay(offlinePause)
+		hq.wantLast(t, "b-a-o-tbl")
 	})
 }
 

@@ -285,8 +285,9 @@ func TestFeedsAndMulticastAtTwoNodes(t *testing.T) {
 	}
 
 	var texts []string
-	for r := stream.Patient(hq, time.Minute); !slices.Contains(texts, "understood"); {
-		m, err := r.Next()
+	atServer := stream.Patient(hq, time.Minute)
+	for !slices.Contains(texts, "understood") {
+		m, err := atServer.Next()
 		c.must(err)
 		if e, _, _ := stream.Parse(m); e.Type == "b-t-f" {
 			texts = append(texts, e.Find("remarks").Text)
@@ -294,6 +295,21 @@ func TestFeedsAndMulticastAtTwoNodes(t *testing.T) {
 	}
 	if slices.Contains(texts, "before the policy") || slices.Contains(texts, "of another room") {
 		t.Errorf("the other server got %q", texts)
+	}
+
+	// The room's alert reaches the other server, whose own does not return.
+	write(hq)(alert("alert-of-hq", "HQ-Alert"))
+	_, err = alice.Wait(c.ctx, "the server's alert", is("alert-of-hq"))
+	c.must(err)
+	c.until(c.alpha, "", "", "object", "put", "sos", "48,11", "--kind", "emergency", "--to", "room:Camp")
+	for uid := ""; uid != "sos"; {
+		m, err := atServer.Next()
+		c.must(err)
+		e, _, _ := stream.Parse(m)
+		uid = e.UID
+		if uid == "alert-of-hq" && e.Find("__emergency") != nil {
+			t.Errorf("the server's alert has returned: %s", e.XML())
+		}
 	}
 
 	// A withdrawal cuts a feed too.

@@ -212,6 +212,13 @@ func testHeadquarters(t *testing.T, program takserver.Program) {
 		u.gets(u.hq, "out "+round)
 	}
 
+	t.Log("an alert in the exported room keeps its uid")
+	u.must(u.alice.Send(alert("alice-9-1-1", "alice-Alert")))
+	u.gets(u.hq, `uid="alice-9-1-1"`, "b-a-o-tbl")
+	u.must(u.alice.Send(cancel("alice-9-1-1")))
+	u.gets(u.hq, `uid="alice-9-1-1"`, "b-a-o-can")
+	u.count(u.hq, 0, "OUTRIDER.emergency")
+
 	t.Log("the policy ends")
 	policy("--tak-gateway", "none")
 	u.until(u.bravo, "", "0 of 0", "atak", "server")
