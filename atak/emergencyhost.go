@@ -22,15 +22,17 @@ import (
 //
 // lets server feeds keep their server's emergencies up to date.
 type Emergency struct {
-	Item  Item   // the alert, which may be deleted; or the CASEVAC that Report announces, if any
-	First uint64 // the version with which the alert began
+	Item    Item   // the alert, which may be deleted; or the CASEVAC that Report announces, if any
+	Episode uint64 // differs once the alert is raised again, or the MEDEVAC is reopened
 
 	Report  Message   // the MEDEVAC; zero for an alert
 	Marker  string    // the uid of the CASEVAC that it announces, which may not have arrived
 	Changed time.Time // when it was last edited or got a step
 
-	Raised time.Time
-	Done   bool // an alert that is done stays active until its sender ends it
+	Raised, Arrived, Expires time.Time // Arrived: when the report, or the alert's last version, reached this node
+	// Done ends a MEDEVAC. An alert stays active until its sender ends it, and is Done if somebody
+	// has marked its current version so.
+	Done bool
 }
 
 // An emergencyAccount is a User with the optional methods for emergencies.
@@ -46,6 +48,9 @@ func exportsEmergencies(u User, of PersonID) bool {
 	return ok && account.ExportsEmergencies(of)
 }
 
+// policyLag is how long a feed may take to notice a new policy.
+const policyLag = 5 * time.Second
+
 // An emergencyHost implements hq.EmergencyHost. It decides which emergencies may leave.
 type emergencyHost struct {
 	*gatewayHost
@@ -53,13 +58,13 @@ type emergencyHost struct {
 	account emergencyAccount
 	groups  []Group
 
-	room        ConversationID // the feed's; empty while the gateway user cannot write there
-	exportsRoom bool
-	hasGateway  bool // the feed has members
+	room          ConversationID // the feed's; empty while the gateway user cannot write there
+	exportedSince time.Time      // when the feed found the room exported; zero while it is not
+	hasGateway    bool           // the feed has members
 }
 
-// EmergencyHost unlocks the gateway user.
-func (gu *feedGroup) EmergencyHost(ctx context.Context) (hq.EmergencyHost, error) {
+// EmergencyHost unlocks the gateway user for the named feed.
+func (gu *feedGroup) EmergencyHost(ctx context.Context, feed string) (hq.EmergencyHost, error) {
 	us, err := gu.open(ctx)
 	if err != nil {
 		return nil, err
@@ -75,9 +80,28 @@ func (gu *feedGroup) EmergencyHost(ctx context.Context) (hq.EmergencyHost, error
 	h.groups, err = us.groupIndex.all(ctx)
 	if _, g, noRoom := gu.find(ctx); noRoom == nil {
 		h.room = g.In
-		h.exportsRoom = gu.hear != nil && gu.Clear(g.In)
+		h.noteExport(feed, gu.hear != nil && gu.Clear(g.In))
 	}
 	return h, err
+}
+
+// noteExport records since when a feed exports its room, so that nothing leaves that arrived before.
+func (h *emergencyHost) noteExport(feed string, exports bool) {
+	const table = "emergencies/rooms"
+	key, now := feed+" "+string(h.room), h.env.cfg.Now()
+	stored := h.Store().Get(table, key)
+	since, err := time.Parse(time.RFC3339, stored)
+	switch {
+	case !exports:
+		since = time.Time{}
+		if stored != "" {
+			h.Store().SetAll(table, map[string]string{key: ""})
+		}
+	case err != nil || since.After(now): // the clock may have been set back
+		since = now.Add(-policyLag)
+		h.Store().SetAll(table, map[string]string{key: since.UTC().Format(time.RFC3339)})
+	}
+	h.exportedSince = since
 }
 
 // WatchEmergencies keeps emergencies out of the feed's events, if EmergencyHost can list them. Call it
@@ -121,7 +145,8 @@ func (h *emergencyHost) Emergencies(ctx context.Context) ([]hq.Emergency, []hq.O
 		if h.hasGateway && slices.Contains(*h.gateways.Load(), author.ID) {
 			continue // it has come from the server
 		}
-		e.Sender, e.Name, e.Raised = author.uid(), author.Name, s.Raised
+		e.Sender, e.Name = author.uid(), author.Name
+		e.Episode, e.Raised, e.Expires = s.Episode, s.Raised, s.Expires
 		if other, listed := byID[e.ID]; !listed || compareCopies(e, other) > 0 {
 			byID[e.ID] = e
 		}
@@ -148,11 +173,11 @@ func (h *emergencyHost) ownAlert(s Emergency) []hq.OwnAlert {
 func (h *emergencyHost) alert(s Emergency) hq.Emergency {
 	it := s.Item
 	marker, valid := h.env.objectEvent(it)
-	e := h.address(it.Author, it.In, it.Key)
-	e.Episode, e.Version, e.Expires = s.First, it.Version, it.Expires
+	e := h.address(it.Author, it.In, it.Key, s.Arrived)
+	e.Version = it.Version
 	e.Ended = it.Deleted || !valid
 	e.Marker = &marker
-	if isGeofence := !strings.HasPrefix(marker.Type, "b-a-o-"); isGeofence && !h.isExported(it.In) {
+	if isGeofence := !strings.HasPrefix(marker.Type, "b-a-o-"); isGeofence && !h.isExported(it.In, s.Arrived) {
 		e.Tell, e.Withheld = false, "it is no call for help"
 	}
 	return e
@@ -160,10 +185,10 @@ func (h *emergencyHost) alert(s Emergency) hq.Emergency {
 
 func (h *emergencyHost) medevac(s Emergency) hq.Emergency {
 	m := s.Report
-	e := h.address(m.Peer, cmp.Or(m.Group.In, m.Peer.In), cmp.Or(s.Marker, string(m.ID)))
+	e := h.address(m.Peer, cmp.Or(m.Group.In, m.Peer.In), cmp.Or(s.Marker, string(m.ID)), s.Arrived)
 	e.Version, e.Ended = uint64(max(s.Changed.UnixMilli(), 1)), s.Done
 	m.AgeNote = "" // it changes with time; the report has its own
-	e.Text = m.warnings() + m.Text
+	e.Text, e.Message = m.warnings()+m.Text, string(m.ID)
 	if s.Marker == "" {
 		e.UID = derivedUID(m.Peer.ID, m.Text) // a message has another id at each node
 	}
@@ -177,10 +202,13 @@ func (h *emergencyHost) medevac(s Emergency) hq.Emergency {
 	return e
 }
 
-func (h *emergencyHost) isExported(in ConversationID) bool { return h.exportsRoom && in == h.room }
+// isExported reports whether something has arrived in the feed's room while that was exported.
+func (h *emergencyHost) isExported(in ConversationID, arrived time.Time) bool {
+	return !h.exportedSince.IsZero() && in == h.room && !arrived.Before(h.exportedSince)
+}
 
 // address names an emergency, and applies the policies to its conversation.
-func (h *emergencyHost) address(author Person, in ConversationID, key string) hq.Emergency {
+func (h *emergencyHost) address(author Person, in ConversationID, key string, arrived time.Time) hq.Emergency {
 	e := hq.Emergency{ID: derivedUID(author.ID, key)}
 	e.UID = e.ID
 	group, inGroup := findGroup(h.groups, in)
@@ -188,7 +216,7 @@ func (h *emergencyHost) address(author Person, in ConversationID, key string) hq
 	isMember, _ := h.Allows(author.uid())
 	e.Tell = h.hasGateway && (isMember || isDirect)
 	switch {
-	case h.isExported(in):
+	case h.isExported(in, arrived):
 		e.UID = key // like the room's other objects
 	case !h.hasGateway || !isMember:
 		e.Withheld = "no policy at this gateway allows it; ask an admin for the option tak-gateway"
@@ -196,6 +224,9 @@ func (h *emergencyHost) address(author Person, in ConversationID, key string) hq
 		e.Withheld = "it is addressed neither to everybody nor to this gateway"
 	case !h.account.ExportsEmergencies(author.ID):
 		e.Withheld = "your policy does not allow it; write to somebody there, or ask an admin for the option tak-emergencies"
+	}
+	if e.Withheld != "" && h.isExported(in, h.exportedSince) {
+		e.Tell = false // it is older than the export, or an earlier release has sent it
 	}
 	return e
 }

@@ -12,7 +12,7 @@ import (
 
 // An emergencyGroup is a Group whose user can list the stored emergencies.
 type emergencyGroup interface {
-	EmergencyHost(context.Context) (hq.EmergencyHost, error)
+	EmergencyHost(ctx context.Context, feed string) (hq.EmergencyHost, error)
 	WatchEmergencies() *wake.Signal
 }
 
@@ -25,10 +25,11 @@ func (o *outlet) newEmergencies() *hq.Emergencies {
 		Import: func(e cot.Event) { o.carry(job{Event: e, size: len(e.XML())}) },
 	}
 	if group, ok := o.group.(emergencyGroup); ok {
-		c.Open, c.Changed = group.EmergencyHost, group.WatchEmergencies().Next
+		c.Open = func(ctx context.Context) (hq.EmergencyHost, error) { return group.EmergencyHost(ctx, o.Name) }
+		c.Changed = group.WatchEmergencies().Next
 	}
 	if o.Connection == nil { // other nodes import as users whom no policy names
-		c.Server = fmt.Sprintf("%08x", uint32(digestOf(o.Remote)))
+		c.Server = fmt.Sprintf("%08x", uint32(digestOf(o.Name)))
 		c.IsImported = o.wasImported
 	}
 	return hq.NewEmergencies(c)

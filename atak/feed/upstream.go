@@ -59,6 +59,7 @@ func (f *Feed) upstream(ctx context.Context) {
 		if g := o.people.Load(); g != nil {
 			defer g.Disconnected()
 		}
+		defer o.emergencies.Disconnected()
 		return conn.Run()
 	})
 }
@@ -69,7 +70,6 @@ func (o *outlet) newConn(ctx context.Context, name string, previous *uplink.Conn
 	if g := o.people.Load(); g != nil {
 		up = g.Connected
 	}
-	defer o.emergencies.Disconnected()
 	return uplink.New(ctx, uplink.Config{
 		Dial: o.dial, Hello: uplink.Hello(ourUID+".feed."+name, "Outrider-"+name), Previous: previous, Up: up, Serve: o.serve,
 		ClockAhead: func() time.Duration { return time.Until(o.now()).Round(time.Second) },

@@ -18,10 +18,11 @@ import (
 func (u *account) Emergencies(ctx context.Context) (out []atak.Emergency, err error) {
 	alerts, reports, err := reportstate.Emergencies(ctx, u.session, u.id, u.bridge.node.Now())
 	for _, a := range alerts {
-		out = append(out, atak.Emergency{Item: itemOf(a.Item), First: a.First, Raised: a.Raised, Done: a.Done})
+		out = append(out, atak.Emergency{Item: itemOf(a.Item), Episode: a.First, Raised: a.Raised, Arrived: a.Came, Expires: a.Expires, Done: a.Done})
 	}
 	for _, r := range reports {
 		e := atak.Emergency{Report: u.bridge.withSymbol(u.id, r.Message), Raised: r.Sent, Changed: r.Changed, Done: r.Ended}
+		e.Episode, e.Arrived, e.Expires = r.Reopenings, r.Arrived, r.Ends
 		e.Marker = fieldreport.Of(r.Message).Marker
 		if r.Marker.Key != "" && !u.bridge.hidesItem(r.Marker) {
 			e.Item = itemOf(r.Marker)
@@ -43,10 +44,11 @@ func isMedevac(m chat.Message) bool {
 	return r != nil && r.Form == "MEDEVAC" && m.BurnAfter == 0
 }
 
-// routeItem is address for an item. A call for help to a person at a TAK server goes to their gateway.
+// routeItem is address for an item. A call for help to a person at a TAK server goes to their gateway,
+// if the policy lets it leave there.
 func (u *account) routeItem(ctx context.Context, d atak.ItemDraft) (identity.Conversation, error) {
 	to, err := u.address(d.To)
-	if !errors.Is(err, errRemote) || d.Space != object.Space {
+	if !errors.Is(err, errRemote) || d.Space != object.Space || !u.ExportsEmergencies(u.Self().ID) {
 		return to, err
 	}
 	e, unreadable := object.Unpack(d.Key, d.Body)

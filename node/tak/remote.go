@@ -65,7 +65,7 @@ func (u *account) withRemote(ctx context.Context, people []atak.Person) ([]atak.
 	return people, u.failed(err)
 }
 
-var errRemote = &atak.Forbidden{Rule: "people at a TAK server get only direct texts, files and calls for help, while your policy allows it; put map objects in a data package"}
+var errRemote = &atak.Forbidden{Rule: "people at a TAK server get only direct texts, files and calls for help, each while your policy allows it; put map objects in a data package"}
 
 // route is address for a text or a file. For a remote contact it returns the chat with the
 // gateway, and adds the contact's callsign to the text or file name.

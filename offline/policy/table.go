@@ -159,7 +159,7 @@ var Table = []Switch{
 		Help: "gateway users who connect the members to a TAK server, without end-to-end encryption; with commas; none",
 		Says: "names, positions and messages for a TAK server LEAVE END-TO-END ENCRYPTION at the gateway users %s"},
 	{Name: "tak-emergencies", key: 82, bitOf: 31, Privileged: true, field: consent(func(c *Config) *string { return &c.Switches.TAKEmergencies }),
-		Help: "on, off or unset: the gateways forward an SOS or MEDEVAC for everybody or for them; a group's first --tak-gateway sets on",
+		Help: "on, off or unset: the gateways forward each active SOS or MEDEVAC for everybody or for them, also an earlier one; a group's first --tak-gateway sets on",
 		Says: "forwarding an SOS or MEDEVAC to the TAK server, WITHOUT END-TO-END ENCRYPTION, is %s"},
 	{Name: "read-receipts", key: 3, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoReadReceipts }),
 		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},

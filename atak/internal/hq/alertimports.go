@@ -22,7 +22,7 @@ const (
 
 	// sourceElement names the server that an alert has come from, and says whether it is unconfirmed.
 	sourceElement     = "__server"
-	unconfirmedLabel  = "UNCONFIRMED "
+	unconfirmedLabel  = object.UnconfirmedLabel
 	unconfirmedRemark = "The TAK server no longer confirms this emergency. It may have ended. To close it, mark it as done.\n"
 )
 
@@ -123,10 +123,12 @@ func (im *alertImports) step(own []OwnAlert) bool {
 	defer im.mu.Unlock()
 	stored := map[string]bool{}
 	for _, a := range own {
-		if a.Find(sourceElement).Attr("id") == im.server {
-			key := digest(a.UID)
+		key, source := digest(a.UID), a.Find(sourceElement)
+		h, isHeard := im.heard[key]
+		ofEarlierRelease := source == nil && isHeard
+		if source.Attr("id") == im.server || ofEarlierRelease {
 			stored[key] = true
-			im.correct(a, im.heard[key])
+			im.correct(a, h)
 		}
 	}
 	maps.DeleteFunc(im.heard, func(key string, h heardAlert) bool { return !stored[key] && time.Since(h.at) > heardLife })
@@ -177,16 +179,13 @@ func withElement(e cot.Event, el cot.Element) cot.Event {
 func cancellation(uid, callsign string, now time.Time) cot.Event {
 	words := cot.E("emergency", "cancel", "true")
 	words.Text = callsign
-	return dated(cot.Event{UID: uid, Type: object.Cancel, How: "h-e", Point: cot.NoPoint, Detail: []cot.Element{words}}, now)
+	return dated(cot.Event{UID: uid, Type: object.Cancel, How: "h-e", Point: cot.NoPoint, Detail: []cot.Element{words}}, now, time.Time{})
 }
 
-// dated returns an event with the given time, which is not stale before its next repetitions.
-func dated(e cot.Event, now time.Time) cot.Event {
+// dated returns an event with the given time. It is stale neither before until nor before its next repetitions.
+func dated(e cot.Event, now, until time.Time) cot.Event {
 	e.Time = now.UTC().Truncate(time.Millisecond)
 	e.Start = e.Time
-	least := e.Time.Add(staleRepeats * repeatInterval)
-	if object.IsAlert(e.Type) || e.Stale.Before(least) {
-		e.Stale = least
-	}
+	e.Stale = slices.MaxFunc([]time.Time{e.Time.Add(staleRepeats * repeatInterval), until.UTC().Truncate(time.Millisecond)}, time.Time.Compare)
 	return e
 }

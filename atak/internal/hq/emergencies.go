@@ -16,16 +16,18 @@ const emergencyPoll = 5 * time.Second
 // An Emergency is an alert or a MEDEVAC that the gateway user has stored. Its times are by the node's clock.
 type Emergency struct {
 	ID      string // unique at this node
-	Episode uint64 // differs if its sender has ended it and used its id again
+	Episode uint64 // differs once it is raised again or reopened
 	Version uint64 // higher after each change, also at other gateways
 	Raised  time.Time
-	// Expires is how long it counts as active while it is missing from the list. A policy can hide an alert.
+	// Expires is how long it stays on the server's maps, and counts as active while it is missing from
+	// the list. A policy can hide it.
 	Expires time.Time
 	Ended   bool
 
-	UID    string     // at the server
-	Marker *cot.Event // the alert, or the CASEVAC; nil for a MEDEVAC without a position
-	Text   string     // of a MEDEVAC
+	UID     string     // at the server
+	Marker  *cot.Event // the alert, or the CASEVAC; nil for a MEDEVAC without a position
+	Text    string     // of a MEDEVAC
+	Message string     // the id of that text in the gateway user's history
 
 	Sender, Name string // its sender's uid and name
 	Tell         bool   // its sender expects the server to get it, and is told how far it has got
@@ -36,13 +38,14 @@ type Emergency struct {
 type OwnAlert struct {
 	cot.Event
 	Age  time.Duration // of its stored version
-	Done bool          // a user has marked it as done
+	Done bool          // a user who had this version has marked it as done
 }
 
 // An EmergencyHost is the unlocked gateway user.
 type EmergencyHost interface {
 	// Emergencies judges all stored emergencies by the current policies.
 	Emergencies(context.Context) ([]Emergency, []OwnAlert, error)
+	Message(ctx context.Context, id string) (Message, error)
 	SendText(ctx context.Context, member, text, once string) (id string, err error)
 	Store() Store
 }
@@ -54,7 +57,7 @@ type EmergencyConfig struct {
 	// Changed returns a channel that is closed when a stored emergency may have changed.
 	Changed func() <-chan struct{}
 	Now     func() time.Time // the node's clock
-	// Server identifies the server in stored data.
+	// Server identifies the feed in stored data, whatever the server's address.
 	Server string
 	// Import queues an alert or a cancellation for the room, behind those from the server. It must not block.
 	Import func(cot.Event)

@@ -3,15 +3,20 @@ package hq
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
+	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
+	"outrider/atak/internal/uplink"
 	"outrider/atak/object"
 	"outrider/atak/stream"
 	"outrider/field-tests/takserver"
@@ -24,6 +29,7 @@ type storedEmergencies struct {
 	theirs  map[string]importedAlert
 	changed wake.Signal
 	locked  atomic.Bool
+	heard   atomic.Bool // the feed has imported alice's uid lately
 }
 
 type importedAlert struct {
@@ -43,6 +49,7 @@ func (n *fakeNode) newEmergencies() *Emergencies {
 			return n, nil
 		},
 		Changed: n.stored.changed.Next, Now: time.Now, Server: "hq", Import: n.importAlert,
+		IsImported: func(*cot.Event) bool { return n.stored.heard.Load() },
 	})
 }
 
@@ -64,7 +71,7 @@ func (n *fakeNode) importAlert(e cot.Event) {
 	case e.Type == object.Cancel:
 		delete(n.stored.theirs, e.UID)
 	case !known || old.Callsign() != e.Callsign() || time.Since(old.stored) > object.AlertLife/2:
-		n.stored.theirs[e.UID] = importedAlert{OwnAlert{Event: e, Done: old.Done}, time.Now()}
+		n.stored.theirs[e.UID] = importedAlert{OwnAlert{Event: e}, time.Now()}
 	default:
 		return
 	}
@@ -182,6 +189,46 @@ func TestAnSOSLeavesAfterAFaultOfTheStore(t *testing.T) {
 	})
 }
 
+func TestASenderIsToldOnlyWhatTheServerHasRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &fakeNode{name: "tower", tables: map[string]map[string]string{}, Gateway: New(Config{})}
+		em := n.newEmergencies()
+		near, far := net.Pipe()
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		running.Go(func() { em.Run(ctx) })
+		running.Go(func() { _, _ = io.Copy(io.Discard, far) }) // a link that has died silently
+		running.Go(func() {
+			defer em.Disconnected()
+			_ = uplink.New(ctx, uplink.Config{
+				Dial: func(context.Context) (net.Conn, error) { return near, nil }, Hello: uplink.Hello("feed", "feed"), ClockAhead: n.ClockAhead, Up: em.Connected,
+			}).Run()
+		})
+		_, _ = far.Write(new(stream.Now("pong", stream.TypePong, time.Minute)).XML())
+		n.edit(unchanged)
+		time.Sleep(5 * time.Minute) // virtual time
+		expect(t, n.lines(), 0, "was sent")
+		expect(t, n.lines(), 1, "cannot reach the TAK server")
+	})
+}
+
+func TestAnAlertThatWasHeardFromTheServerNeverReturns(t *testing.T) {
+	onServer(t, takserver.Taky, func(t *testing.T, n *fakeNode, hq *device) {
+		n.stored.heard.Store(true)
+		n.edit(func(e *Emergency) { e.Tell = false }) // another node has imported it
+		hq.stay(moment)
+		n.stop()
+		n.stored.heard.Store(false)
+		n.start(t)
+		hq.stay(time.Minute)
+		n.edit(ended)
+		hq.stay(time.Minute)
+		expect(t, hq.lines(), 0, "OUTRIDER.emergency")
+	})
+}
+
 func TestAWithheldEmergencyStaysInsideAndItsSenderIsTold(t *testing.T) {
 	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		n.edit(func(e *Emergency) { e.Withheld = "no policy" })
@@ -264,6 +311,13 @@ func TestAGatewayWithOldStateYieldsToTheEnd(t *testing.T) {
 			t.Errorf("the ended alert came %d times, want 0", got)
 		}
 		hq.wantLast(t, object.Cancel)
+
+		second.edit(func(e *Emergency) { e.Episode, e.Version = 2, 9 }) // only the second gets the next one
+		hq.stay(moment)
+		first.stop()
+		first.start(t)
+		hq.stay(moment)
+		hq.wantLast(t, "b-a-o-tbl")
 	})
 }
 
@@ -271,7 +325,7 @@ func TestAMedevacIsAChatAndAMarker(t *testing.T) {
 	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		n.receive(Message{ID: "1", Peer: alice.UID, Text: "MEDEVAC REPORT", OfEmergency: true})
 		n.edit(func(e *Emergency) {
-			e.Text, e.Expires = "MEDEVAC REPORT", time.Time{}
+			e.Text, e.Message = "MEDEVAC REPORT", "1"
 			e.Marker = new(stream.Now("casevac", object.NineLine, time.Hour))
 		})
 		hq.stay(2 * time.Minute)
@@ -279,12 +333,22 @@ func TestAMedevacIsAChatAndAMarker(t *testing.T) {
 		hq.wantLast(t, object.NineLine)
 		expect(t, n.lines(), 1, "Your ")
 
+		n.edit(ended)
+		hq.stay(moment)
+		hq.wantLast(t, board.Deletion)
+		n.edit(func(e *Emergency) { e.Ended, e.Episode = false, 2 })
+		hq.stay(moment)
+		expect(t, hq.lines(), 1, ">MEDEVAC REPORT<", digest("OUTRIDER.emergency.help", "2", "MEDEVAC REPORT"))
+
 		unlock := n.lock()
-		clear(n.stored.ours) // recalled
+		clear(n.stored.ours) // hidden
 		unlock()
 		hq.stay(2 * time.Minute)
+		hq.wantLast(t, object.NineLine)
+		n.change("MEDEVAC REPORT", func(m *Message) { m.Text = "" }) // recalled
+		hq.stay(moment)
 		hq.wantLast(t, board.Deletion)
-		expect(t, hq.lines(), 1, "is closed at its sender")
+		expect(t, hq.lines(), 2, "is closed at its sender")
 	})
 }
 
@@ -332,10 +396,6 @@ func TestTheServersAlertNeverVanishesByItself(t *testing.T) {
 		n.markDone("911")
 		hq.stay(2 * confirmTime)
 		n.wantLabel(t, label) // only an unconfirmed one can be closed
-		hq.send(cancellation("911", label, time.Now()))
-		hq.stay(moment)
-		hq.send(alertEvent("911", label, 50))
-		hq.stay(moment)
 
 		n.stop()
 		n.path.Cut()

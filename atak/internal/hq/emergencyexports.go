@@ -41,15 +41,17 @@ const (
 	toldSent
 	toldSentAfterOutage
 	toldStopped
+	toldCutOff
 )
 
 // An export is the stored state of an emergency that has left, or whose sender was told why not.
 type export struct {
 	UID, Sender, Name string
 	MarkerType        string // empty if no marker has left
-	IsReport          bool
+	Message           string // the text of a MEDEVAC, in the history; empty for an alert
 	Episode, Version  uint64
 	Left              bool
+	FromServer        bool // it was heard from the server, so it never goes there
 	Told              progress
 
 	Raised, Expires, Ended int64 // Unix times by the node's clock; Ended is 0 while it is active
@@ -58,7 +60,7 @@ type export struct {
 // title names the emergency for people.
 func (x *export) title() string {
 	form := "SOS"
-	if x.IsReport {
+	if x.Message != "" {
 		form = "MEDEVAC"
 	}
 	return form + " of " + time.Unix(x.Raised, 0).UTC().Format("15:04") + " UTC"
@@ -68,12 +70,15 @@ func (x *export) title() string {
 type transmission struct {
 	conn     *uplink.Conn // that took the last event
 	version  uint64
+	episode  uint64
 	marker   cot.Event // the last that was sent
 	text     string
 	sent     time.Time
 	changed  time.Time // when the version was first sent
 	replaced time.Time
 	ends     int // how often the end was sent
+
+	arrived func() bool // reports that the server has read the active emergency; nil until it is written
 
 	outdated bool // the server still has an earlier state
 	newer    echo // from another gateway
@@ -122,6 +127,9 @@ func (ex *emergencyExports) hear(e *cot.Event) bool {
 	case t == nil || err != nil:
 	case version > t.version && version >= t.newer.version:
 		t.newer = echo{version, ended, time.Now()}
+	case version < t.version && ended && t.ends == 0: // an earlier end has removed the active one
+		t.sent = time.Time{}
+		return true
 	case version < t.version && !ended && time.Since(t.changed) > emergencyPoll: // or it may have crossed the change
 		t.outdated = t.ends > 0 || object.IsAlert(e.Type) && isElsewhere(e, &t.marker)
 		return t.outdated
@@ -153,7 +161,7 @@ func (ex *emergencyExports) step(ctx context.Context, host EmergencyHost, conn *
 	for id, x := range exports {
 		inUse[x.UID] = true
 		e, isListed := listed[id]
-		hidden := !isListed && x.Ended == 0 && ex.config.Now().Unix() < x.Expires
+		hidden := !isListed && x.Ended == 0 && ex.config.Now().Unix() < x.Expires && !ex.isRecalled(ctx, x)
 		if active := isListed && !e.Ended; active || hidden {
 			busy = true
 			activeAtServer[x.UID] = activeAtServer[x.UID] || x.Left
@@ -173,36 +181,56 @@ func (ex *emergencyExports) step(ctx context.Context, host EmergencyHost, conn *
 
 // update exports an active emergency if it may leave, and keeps its sender informed.
 func (ex *emergencyExports) update(ctx context.Context, e Emergency, exports map[string]*export) {
-	if ex.isFromServer(e.Marker) {
-		e.Withheld = "it has come from a TAK server"
-	}
-	x, mayLeave := exports[e.ID], e.Withheld == ""
+	x := exports[e.ID]
 	if x != nil && (x.Ended != 0 || x.Episode != e.Episode) {
 		ex.retire(e.ID, exports)
 		x = nil
 	}
-	if x == nil && !mayLeave && !e.Tell {
+	if x == nil && e.Withheld != "" && !e.Tell {
 		return
 	}
 	if x == nil {
-		x = &export{UID: e.UID, Sender: e.Sender, Name: e.Name, IsReport: e.Text != "", Episode: e.Episode, Raised: e.Raised.Unix()}
+		x = &export{UID: e.UID, Sender: e.Sender, Name: e.Name, Episode: e.Episode, Raised: e.Raised.Unix()}
 		exports[e.ID] = x
+	}
+	x.Message = e.Message
+	if ex.isFromServer(e, x) {
+		e.Withheld = "it has come from a TAK server"
 	}
 	subject := "Your " + x.title()
 	switch {
-	case !mayLeave && x.Left:
+	case e.Withheld != "" && x.Left:
 		ex.tell(ctx, e, x, toldStopped, subject+" has left for the TAK server, but its changes do not follow: "+e.Withheld+". Its end will.")
-	case !mayLeave:
+	case e.Withheld != "":
 		ex.tell(ctx, e, x, toldWithheld, subject+" was NOT forwarded to the TAK server: "+e.Withheld+".")
-	case ex.conn != nil && ex.send(e, x):
-		told, again := toldSent, ""
-		if x.Told&toldWaiting != 0 {
-			told, again = toldSentAfterOutage, "The connection is back. "
+	case ex.conn != nil:
+		if arrived := ex.send(e, x); arrived {
+			ex.tellSent(ctx, e, x)
 		}
-		ex.tell(ctx, e, x, told, again+subject+" was sent to everybody at the TAK server, without end-to-end encryption. Ask there whether somebody has seen it.")
-	case time.Since(ex.connected) >= outageNotice:
+	case time.Since(ex.connected) < outageNotice:
+	case x.Told&(toldSent|toldSentAfterOutage) != 0:
+		ex.tell(ctx, e, x, toldCutOff, subject+" has reached the TAK server, but this gateway has lost its connection. Changes follow when that is back.")
+	default:
 		ex.tell(ctx, e, x, toldWaiting, subject+" waits: this gateway cannot reach the TAK server. Do not count on anybody there having it.")
 	}
+}
+
+func (ex *emergencyExports) tellSent(ctx context.Context, e Emergency, x *export) {
+	text := "Your " + x.title() + " was sent to everybody at the TAK server, without end-to-end encryption. Ask there whether somebody has seen it."
+	if x.Told&(toldWaiting|toldCutOff) != 0 {
+		ex.tell(ctx, e, x, toldSentAfterOutage, "The connection is back. "+text)
+	} else {
+		ex.tell(ctx, e, x, toldSent, text)
+	}
+}
+
+// isRecalled reports whether the sender has recalled a MEDEVAC, which erases its text.
+func (ex *emergencyExports) isRecalled(ctx context.Context, x *export) bool {
+	if x.Message == "" {
+		return false
+	}
+	m, err := ex.host.Message(ctx, x.Message)
+	return err == nil && m.Text == ""
 }
 
 // retire makes room for the next emergency with the same id. The end of the last one is still sent,
@@ -218,12 +246,19 @@ func (ex *emergencyExports) retire(id string, exports map[string]*export) {
 }
 
 // isFromServer reports whether an alert must not go back to the server, or is too doubtful for another.
-func (ex *emergencyExports) isFromServer(marker *cot.Event) bool {
-	if marker == nil {
+// It records that the server has sent the alert, because the feed soon forgets that.
+func (ex *emergencyExports) isFromServer(e Emergency, x *export) bool {
+	if e.Marker == nil {
 		return false
 	}
-	imported := ex.config.IsImported != nil && ex.config.IsImported(marker)
-	return imported || marker.Find(sourceElement).Attr("id") == ex.config.Server || isUnconfirmed(marker)
+	source := e.Marker.Find(sourceElement)
+	heard := ex.config.IsImported != nil && ex.config.IsImported(e.Marker)
+	mayBeOurs := x.Left && source == nil // the server's admin has cancelled it, or its sender is also a client there
+	if heard && !mayBeOurs && !x.FromServer {
+		x.FromServer, x.Left = true, false
+		ex.table.set(e.ID, *x)
+	}
+	return x.FromServer || source.Attr("id") == ex.config.Server || isUnconfirmed(e.Marker)
 }
 
 // tell sends a sender each kind of news once.
@@ -247,13 +282,14 @@ func (ex *emergencyExports) transmission(uid string) *transmission {
 	return ex.transmissions[uid]
 }
 
-// send writes an active emergency if that is due. It returns false if the connection has failed.
-func (ex *emergencyExports) send(e Emergency, x *export) bool {
+// send writes an active emergency if that is due, and reports whether the server is known to have it.
+func (ex *emergencyExports) send(e Emergency, x *export) (arrived bool) {
 	t, now := ex.transmission(x.UID), ex.config.Now()
-	isNew := t.conn != ex.conn || t.version != e.Version || t.ends > 0
+	unknownThere := t.conn != ex.conn || t.ends > 0 || t.episode != e.Episode
+	isNew := unknownThere || t.version != e.Version
 	replace := t.outdated && t.ends == 0 && time.Since(t.replaced) >= replaceInterval
 	if due := isNew || replace || time.Since(t.sent) >= repeatInterval; !due || t.yields(e.Version) {
-		return true
+		return !unknownThere && t.arrived()
 	}
 	before := *x
 	x.Left, x.Version = true, e.Version
@@ -270,15 +306,22 @@ func (ex *emergencyExports) send(e Emergency, x *export) bool {
 		t.replaced = time.Now()
 	}
 	if e.Marker != nil {
-		t.marker = withVersion(dated(*e.Marker, now), e.Version)
+		t.marker = withVersion(dated(*e.Marker, now, e.Expires), e.Version)
 		t.marker.UID = x.UID
 		events = append(events, t.marker)
 	}
-	if e.Text != "" && (t.conn != ex.conn || t.text != e.Text || t.ends > 0) { // a marker alerts nobody
+	if e.Text != "" && (unknownThere || t.text != e.Text) { // a marker alerts nobody
 		events = append(events, ex.chat(x, e.Text))
 	}
-	t.text, t.ends = e.Text, 0
-	return ex.write(t, e.Version, events)
+	if !ex.write(t, e.Version, events) {
+		return false
+	}
+	t.text, t.episode = e.Text, e.Episode
+	t.ends = 0
+	if unknownThere {
+		t.arrived = ex.conn.Checkpoint()
+	}
+	return t.arrived()
 }
 
 // end sends the end of an emergency that has left, whatever the policy says: the server would keep the
@@ -310,7 +353,7 @@ func (ex *emergencyExports) end(id string, x *export, version uint64) (repeating
 
 func (ex *emergencyExports) endEvents(x *export, withChat bool) (events []cot.Event) {
 	now := ex.config.Now()
-	if !x.IsReport {
+	if x.Message == "" {
 		return []cot.Event{withVersion(cancellation(x.UID, x.Name, now), x.Version)}
 	}
 	if x.MarkerType != "" {
@@ -325,7 +368,7 @@ func (ex *emergencyExports) endEvents(x *export, withChat bool) (events []cot.Ev
 
 // chat returns a text for everybody. Clients show a repetition once, also from another gateway.
 func (ex *emergencyExports) chat(x *export, text string) cot.Event {
-	return stream.Say(x.Sender, x.Name, digest(x.UID, text), text).Shifted(time.Until(ex.config.Now()))
+	return stream.Say(x.Sender, x.Name, digest(x.UID, strconv.FormatUint(x.Episode, 10), text), text).Shifted(time.Until(ex.config.Now()))
 }
 
 func (ex *emergencyExports) write(t *transmission, version uint64, events []cot.Event) bool {

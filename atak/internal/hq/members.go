@@ -27,7 +27,7 @@ const notice = "NOT END-TO-END ENCRYPTED: this gateway connects you to a TAK ser
 	"It forwards your name, the position of your TAK client, live positions that you share here, and texts and files for the server's people. " +
 	"To write to one of them, choose that contact, or begin a text here with [CALLSIGN]."
 
-const emergencyNotice = "An SOS or MEDEVAC that you send to everybody or to this gateway goes to everybody at the TAK server, with its position, NOT END-TO-END ENCRYPTED. " +
+const emergencyNotice = "An SOS or MEDEVAC that you send to everybody, to this gateway or, as a marker, to one of its contacts goes to everybody at the TAK server, with its position, NOT END-TO-END ENCRYPTED. " +
 	"Count on that only once this gateway says that it was sent."
 
 // An enrolment is the stored state of a member.

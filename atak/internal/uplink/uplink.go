@@ -14,6 +14,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/atak/cot"
@@ -74,6 +75,8 @@ type Conn struct {
 
 	life context.Context // its cause says why the connection has ended
 	end  context.CancelCauseFunc
+
+	pings, answers atomic.Int64
 
 	writing sync.Mutex
 	conn    net.Conn // set before the first write
@@ -175,10 +178,27 @@ func (c *Conn) writeQueue() {
 			c.Write(e.Shifted(c.config.ClockAhead()))
 		case <-pingDue.C:
 			pingDue.Reset(pingInterval)
-			c.transmit(Ping(c.config.Hello.UID).Shifted(c.config.ClockAhead()))
+			c.ping()
 		case <-c.life.Done():
 			return
 		}
+	}
+}
+
+// ping returns the number of pings so far.
+func (c *Conn) ping() int64 {
+	n := c.pings.Add(1)
+	c.transmit(Ping(c.config.Hello.UID).Shifted(c.config.ClockAhead()))
+	return n
+}
+
+// Checkpoint returns a function that reports whether the server has read all that Write has sent so
+// far. The answer to a later ping shows that, and so does a connection that outlasts SilentTime twice.
+func (c *Conn) Checkpoint() (reached func() bool) {
+	n, written := c.ping(), time.Now()
+	return func() bool {
+		outlasted := c.Err() == nil && time.Since(written) > 2*SilentTime
+		return c.answers.Load() >= n || outlasted
 	}
 }
 
@@ -210,6 +230,9 @@ func (c *Conn) read(up func()) error {
 		}
 		if first := c.observe(&e); first {
 			up()
+		}
+		if isPingAnswer(&e) && c.answers.Load() < c.pings.Load() {
+			c.answers.Add(1)
 		}
 		if e.Type == stream.TypePing && c.isDeaf() {
 			return errDeaf

@@ -52,12 +52,19 @@ func testEmergencies(t *testing.T, program takserver.Program) {
 	u.gets(u.alice, "An SOS or MEDEVAC that you send")
 	sos := u.gets(u.hq, "b-a-o-tbl", "alice-Alert").UID
 	u.gets(u.alice, "Your SOS", "was sent to everybody")
-	asAlice("", "object", "put", "private", "48.2,11.6", "--kind", "emergency", "--label", "for carol", "--to", "carol")
+	asAlice("", "group", "create", "Patrol", "carol", "mast")
+	asAlice("", "object", "put", "private", "48.2,11.6", "--kind", "emergency", "--label", "for the patrol", "--to", "group:Patrol")
+	u.gets(u.alice, "was NOT forwarded", "addressed neither")
 
 	t.Log("reports")
 	asAlice("", "form", "send", "medevac", "--to", "mast", "location=48.1,11.5", "patients=1 urgent")
 	u.gets(u.hq, "MEDEVAC REPORT", "1 urgent", `senderCallsign="alice"`)
 	medevac := u.gets(u.hq, object.NineLine, `urgent="1"`).UID
+	asAlice("", "form", "send", "medevac", "location=48.3,11.5", "patients=5 routine")
+	recalled := u.gets(u.hq, object.NineLine, `routine="5"`).UID
+	newest := strings.Split(asAlice("MEDEVAC", "form", "list"), "\n")[1]
+	asAlice("", "message", "recall", strings.Fields(newest)[0])
+	u.gets(u.hq, "t-x-d-d", recalled)
 	casevac := takclient.Event("casevac", object.NineLine, "h-g-i-g-o", time.Hour, cot.E("_medevac_", "priority", "7"), cot.E("marti").With(cot.E("dest", "callsign", contact)))
 	u.must(u.alice.Send(casevac))
 	u.gets(u.hq, object.NineLine, `priority="7"`)
@@ -83,7 +90,7 @@ func testEmergencies(t *testing.T, program takserver.Program) {
 	u.gets(u.carol, object.Cancel, "hq-9-1-1")
 
 	u.count(u.alice, 0, "begin the text")
-	for _, private := range []string{"carol", "0171"} {
+	for _, private := range []string{"carol", "patrol", "0171"} {
 		u.count(u.hq, 0, private)
 	}
 }

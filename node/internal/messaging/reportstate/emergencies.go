@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/items"
 	"outrider/node/chat/users"
+	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/messaging/fieldreport"
 )
 
@@ -18,15 +19,18 @@ import (
 type SOS struct {
 	items.Personal
 	Raised time.Time
-	Done   bool
+	Done   bool // by somebody who had this version
 }
 
 // A Medevac is a MEDEVAC report that no later one has replaced.
 type Medevac struct {
 	chat.Message
-	Marker  chat.Item // the CASEVAC that it announces, if its sender wrote the current version
-	Changed time.Time // by an edit or a step
-	Ended   bool      // it is done or cancelled, its marker is deleted, or it has had no news for OpenFor
+	Marker     chat.Item // the CASEVAC that it announces, if its sender wrote the current version
+	Changed    time.Time // by an edit or a step
+	Arrived    time.Time
+	Ends       time.Time // unless it has news
+	Reopenings uint64
+	Ended      bool // it is done or cancelled, its marker is deleted, or it has had no news for OpenFor
 }
 
 // Emergencies lists a user's SOS and recent MEDEVACs, for a gateway to a TAK server.
@@ -43,7 +47,7 @@ func Emergencies(ctx context.Context, session *users.Session, user identity.User
 	for _, e := range collect(emergencyEntries(personal), texts, view).Entries {
 		e.settle(user, now)
 		for _, p := range e.copies {
-			alerts = append(alerts, SOS{p, e.Sent.Time, e.State == Done})
+			alerts = append(alerts, SOS{p, e.Sent.Time, e.isDoneAsItStands()})
 		}
 		if e.Report == nil || !e.IsEmergency() || e.replaced {
 			continue
@@ -60,6 +64,8 @@ func Emergencies(ctx context.Context, session *users.Session, user identity.User
 func (e *Entry) medevac(ctx context.Context, shelf chat.Items, now time.Time) (Medevac, error) {
 	m := Medevac{Message: e.Message, Changed: cmp.Or(e.Message.Edited, e.Message.Sent)}
 	m.Ended = e.State == Done || e.State == Cancelled || !now.Before(e.Ends)
+	m.Arrived, m.Ends = arrival(e.Message), e.Ends
+	m.Reopenings = uint64(len(e.log.only(reportstep.Reopened)))
 	for _, s := range e.log {
 		m.Changed = later(m.Changed, s.Sent)
 	}

@@ -23,13 +23,14 @@ type Entry struct {
 	// StepFailed is set if one of the user's own steps could not be sent.
 	StepFailed bool
 
-	in       identity.Conversation
-	sender   identity.UserID
-	urgent   bool
-	replaced bool
-	unread   bool             // one of its urgent texts is
-	copies   []items.Personal // of an SOS, one for each conversation, the newest first
-	log      log
+	in          identity.Conversation
+	sender      identity.UserID
+	urgent      bool
+	replaced    bool
+	unconfirmed bool             // an SOS that its TAK server has stopped confirming
+	unread      bool             // one of its urgent texts is
+	copies      []items.Personal // of an SOS, one for each conversation, the newest first
+	log         log
 }
 
 func reportEntry(m chat.Message, r *wire.Report) *Entry {
@@ -133,7 +134,7 @@ func (e *Entry) nextSteps(user string) (next []string) {
 	if unfinished && !ownSOS && !includes(e.Takers, user) {
 		next = append(next, Taken)
 	}
-	if unfinished {
+	if closable := e.unconfirmed && !e.isDoneAsItStands(); unfinished || closable {
 		next = append(next, Done)
 	}
 	if e.State != Open {

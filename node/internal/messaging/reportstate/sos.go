@@ -57,6 +57,7 @@ func emergencyEntry(p items.Personal, o wire.Object) *Entry {
 		return e
 	}
 	e.Object = p.Key
+	e.unconfirmed = strings.HasPrefix(o.Label, object.UnconfirmedLabel)
 	if len(o.Points) > 0 && !slices.Equal(o.Points[0], []float64{0, 0}) {
 		e.Point = o.Points[0]
 		e.Location, _ = position.MGRS(e.Point[0], e.Point[1]) // empty near the poles
@@ -66,6 +67,13 @@ func emergencyEntry(p items.Personal, o wire.Object) *Entry {
 
 // active reports whether it is an SOS that is still on the map.
 func (e *Entry) active() bool { return len(e.copies) > 0 && !e.copies[0].Deleted }
+
+// isDoneAsItStands reports whether somebody has marked the current version of an SOS as done. That
+// makes a gateway close an unconfirmed one.
+func (e *Entry) isDoneAsItStands() bool {
+	state, deciding := e.log.state()
+	return state == Done && slices.ContainsFunc(deciding, func(s step) bool { return s.Version == e.copies[0].Version })
+}
 
 // withdrawn reports whether it is an SOS that its sender has ended.
 func (e *Entry) withdrawn() bool {

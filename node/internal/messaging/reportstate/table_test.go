@@ -1,10 +1,12 @@
 package reportstate
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/items"
@@ -87,6 +89,21 @@ func TestAStepCountsOnlyForItsOwnSOS(t *testing.T) {
 		e := &Entry{ReportRow: wire.ReportRow{ID: "mfrggzdfmfrggzdf"}, copies: []items.Personal{p}}
 		if got := e.isNamedBy(step{Step: reportstep.Step{Emergency: "mfrggzdf", Version: c.version}}); got != c.want {
 			t.Errorf("%s: the step counts = %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyADoneAfterTheMarkClosesAnUnconfirmedSOS(t *testing.T) {
+	const marked = 20
+	for version, closes := range map[uint64]bool{10: false, marked: true} {
+		e := &Entry{urgent: true, unconfirmed: true, copies: []items.Personal{{Item: chat.Item{Version: marked}}}}
+		e.log = log{{Step: reportstep.Step{Kind: Done, ID: "aaaa", Version: version}}}
+		e.settle(identity.UserID{1}, time.Now())
+		if got := e.isDoneAsItStands(); got != closes {
+			t.Errorf("a step for version %d: closes = %v, want %v", version, got, closes)
+		}
+		if got := slices.Contains(e.Next, Done); got == closes {
+			t.Errorf("a step for version %d: done is offered again = %v, want %v", version, got, !closes)
 		}
 	}
 }
