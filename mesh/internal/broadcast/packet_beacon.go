@@ -163,6 +163,9 @@ func (e *Engine) silenceOf(interval time.Duration) time.Duration {
 // onDifference plans a comparison, unless transfers that are under way may end the difference.
 func (e *Engine) onDifference(now Time, n *neighbour, class Class, moving bool) {
 	s, c := &e.sets[class], &e.comparers[class]
+	if class == Receipt && e.budget.strain == fullStrain { // what it finds would not be sent
+		return
+	}
 	if !c.worthwhile(now, n.digest[class]^s.digest, s.inFlux(now, e.in.keysOf(class))) {
 		return
 	}
