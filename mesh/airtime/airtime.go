@@ -48,3 +48,17 @@ const (
 	SpeechRequests = 30
 	BesideSpeech   = 4 // the least that keys, receipts and files keep
 )
+
+// Shares of a packet radio. Those that begin with Duty are in per cent of one node's duty cycle.
+const (
+	PacketPositions, DutyPositions           = 8, 20
+	PacketKeys, DutyKeys                     = 8, 10
+	PacketReceipts, DutyReceipts             = 8, 15
+	PacketRepetitions, DutyRepetitions       = 20, 8
+	PacketUrgentFeedback, DutyUrgentFeedback = 20, 15
+	PacketMailFeedback, DutyMailFeedback     = 30, 30
+	PacketOtherFeedback, DutyOtherFeedback   = 4, 8
+	PacketBackground, DutyBackground         = 50, 60 // the total use above which all below messages waits
+
+	DutyReserve = 4 // for the urgent traffic of other nodes, once the duty cycle is nearly spent
+)

@@ -3,6 +3,7 @@ package broadcast
 import (
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/internal/limit"
 )
 
@@ -27,14 +28,14 @@ var shares = [uses]struct {
 	duty    time.Duration // per cent of this node's duty cycle
 	burst   time.Duration // full frames
 }{
-	usePositions:      {8, 20, 0},
-	useControl:        {8, 10, 10},
-	useReceipts:       {8, 15, 2},
-	useRepetitions:    {20, 8, 2},
-	useUrgentFeedback: {20, 15, 3},
-	useMailFeedback:   {30, 30, 4},
-	useOtherFeedback:  {4, 8, 1},
-	useReserve:        {100, 4, 2},
+	usePositions:      {airtime.PacketPositions, airtime.DutyPositions, 0},
+	useControl:        {airtime.PacketKeys, airtime.DutyKeys, 10},
+	useReceipts:       {airtime.PacketReceipts, airtime.DutyReceipts, 2},
+	useRepetitions:    {airtime.PacketRepetitions, airtime.DutyRepetitions, 2},
+	useUrgentFeedback: {airtime.PacketUrgentFeedback, airtime.DutyUrgentFeedback, 3},
+	useMailFeedback:   {airtime.PacketMailFeedback, airtime.DutyMailFeedback, 4},
+	useOtherFeedback:  {airtime.PacketOtherFeedback, airtime.DutyOtherFeedback, 1},
+	useReserve:        {100, airtime.DutyReserve, 2},
 }
 
 // Certificates and prekeys get fastControlFactor times their share where the duty cycle earns a frame
@@ -49,8 +50,8 @@ var useOf = map[Class]use{Live: usePositions, Control: useControl, Receipt: useR
 
 // Everything below messages waits while more than these percentages are in use.
 const (
-	backgroundDuty    = 60
-	backgroundChannel = 50
+	backgroundDuty    = airtime.DutyBackground
+	backgroundChannel = airtime.PacketBackground
 )
 
 // ordinaryDuty is the percentage of the duty cycle that the gate gives to frames that are not urgent.
