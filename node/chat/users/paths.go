@@ -10,22 +10,6 @@ import (
 	"outrider/node/internal/base/paths"
 )
 
-// PathTo returns the path to the other members of a conversation.
-func (s *Session) PathTo(c identity.Conversation) (paths.Path, error) {
-	if err := s.lock(); err != nil {
-		return paths.Path{}, err
-	}
-	defer s.mu.Unlock()
-	return s.Cfg.PathToUsers(s.parts.People.Others(c)...), nil
-}
-
-// PathToUser returns the path to all devices of one user.
-func (s *Session) PathToUser(u identity.UserID) paths.Path { return s.Cfg.PathToUsers(u) }
-
-// PathsChanged returns a channel that is closed when paths may have changed. Call it before asking
-// for a path.
-func (s *Session) PathsChanged() <-chan struct{} { return s.Cfg.PathsChanged() }
-
 // destinationsOf describes the recipients of a message that was sent here. Without an epoch they are unknown.
 func (vw *views) destinationsOf(r *history.Record) []paths.Reader {
 	if r.Sealed == nil {
