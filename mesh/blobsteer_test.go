@@ -127,6 +127,43 @@ func TestNotOverRadio(t *testing.T) {
 	}
 }
 
+// The sender lifts its restriction while the relay is away, or keeps it.
+func TestRelayFollowsTheSendersWayAfterAnAbsence(t *testing.T) {
+	for _, way := range []steer.Way{steer.AnyWay, steer.NotOverRadio} {
+		r := newRig(t)
+		n := readers(r, 3)
+		a, near, far := n[0], n[1], n[2]
+		data, d, _ := giveBlob(t, a, 100_000)
+		a.steer(d, steer.Change{Way: new(steer.NotOverRadio)})
+		r.connect(a, near, cla.LAN)()
+		r.connect(near, far, cla.Radio)
+		a.steer(d, steer.Change{Way: &way})
+		r.advance(time.Minute)
+		r.connect(a, near, cla.LAN)
+		r.advance(time.Minute)
+		if got, want := far.hasBlob(d, data), way == steer.AnyWay; got != want {
+			t.Errorf("sender's way %v: crossed the radio = %t, want %t", way, got, want)
+		}
+	}
+}
+
+func TestRadioNeighboursKeepNoCourierFromAFile(t *testing.T) {
+	r := newRig(t)
+	a := r.node(1, nil)
+	data, d, _ := giveBlob(t, a, 1<<20)
+	a.steer(d, steer.Change{Way: new(steer.NotOverRadio)})
+	for i := range 2 {
+		r.connect(a, r.node(byte(2+i), nil), cla.Radio)
+	}
+	r.advance(time.Minute)
+	courier := r.node(8, nil)
+	r.connect(a, courier, cla.LAN)
+	r.advance(time.Minute)
+	if !courier.hasBlob(d, data) {
+		t.Error("the courier lacks the file after a minute on a cable, want it complete")
+	}
+}
+
 // The rule comes before the file, or while that goes straight to its reader.
 func TestOnlyByStick(t *testing.T) {
 	t.Run("before", func(t *testing.T) { onlyByStick(t, true) })

@@ -168,13 +168,47 @@ func (w *want) passedOver(now Time, t timing) bool {
 	return w.class == File && w.part != nil && w.tries == 0 && now > w.ready+t.busy
 }
 
-// orderFiles takes the order of the files from the keys of their pieces.
+// orderFiles takes the order of the files from the keys of their pieces. It ends the search for a
+// holder of any other file.
 func (in *inbox) orderFiles(pieces []Key) {
 	in.files = in.files[:0]
 	for _, key := range pieces {
 		in.files = append(in.files, key>>PieceBits)
 	}
 	in.files = slices.Compact(in.files)
+	in.wants = slices.DeleteFunc(in.wants, func(w *want) bool {
+		return w.class == File && len(w.holders) == 0 && w.part == nil && !slices.Contains(in.files, w.key>>PieceBits)
+	})
+}
+
+// noteSource records who has sent a piece of a file. The first such node is also asked for the pieces
+// that were being sought: it may have answered that search with a frame that was lost.
+func (in *inbox) noteSource(now Time, file Key, source Name, t timing) {
+	first := in.sources.get(file) == nil
+	*in.sources.use(file) = source
+	if !first {
+		return
+	}
+	for _, w := range in.wants {
+		if w.class == File && w.key>>PieceBits == file && len(w.holders) == 0 && !in.suspect(w.key) {
+			w.heldBy(now, source)
+			w.latest = now + t.hold
+		}
+	}
+}
+
+// overtake ends the wait for a holder that is sending a piece of a later file. It serves files in the
+// same order, so it has nothing of the earlier ones left to send, and puts a request for them first.
+func (in *inbox) overtake(holder Name, piece Key) {
+	earlier := in.files[:max(slices.Index(in.files, piece>>PieceBits), 0)]
+	if len(earlier) == 0 {
+		return
+	}
+	for _, w := range in.wants {
+		if w.class == File && w.holder() == holder && slices.Contains(earlier, w.key>>PieceBits) {
+			w.latest = min(w.latest, w.ready)
+		}
+	}
 }
 
 // ofHeldFile reports whether the want is a piece of a file, and a neighbour is believed to hold it.

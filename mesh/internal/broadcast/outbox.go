@@ -60,6 +60,17 @@ func (j *job) before(o *job) int {
 	return cmp.Or(cmp.Compare(j.Queue, o.Queue), cmp.Compare(o.Rank, j.Rank))
 }
 
+// overtakes reports whether a new job goes ahead of a queued one.
+func (j *job) overtakes(queued *job) bool {
+	if order := j.before(queued); order != 0 {
+		return order < 0
+	}
+	newBeforeBacklog := j.asker == 0 && queued.asker != 0
+	// A file's rank is its place among the host's files, so another file of the same rank has lost that place.
+	displaced := j.Class == File && queued.Class == File && j.Key>>PieceBits != queued.Key>>PieceBits
+	return newBeforeBacklog || displaced
+}
+
 // A history is what was last on the air of an item.
 type history struct {
 	next   [maxBlocks]uint8 // the first symbol that nobody has sent
@@ -102,8 +113,8 @@ func (o *outbox) hasSent(key Key) bool {
 
 func (o *outbox) insert(j *job) {
 	i := len(o.jobs)
-	for i > 0 && (j.before(o.jobs[i-1]) < 0 || j.before(o.jobs[i-1]) == 0 && j.asker == 0 && o.jobs[i-1].asker != 0) {
-		i-- // what is new overtakes a backlog
+	for i > 0 && j.overtakes(o.jobs[i-1]) {
+		i--
 	}
 	o.jobs = slices.Insert(o.jobs, i, j)
 	o.jobs = o.jobs[:min(len(o.jobs), maxJobs)]

@@ -184,12 +184,15 @@ func (e *Engine) onContent(now Time, n *neighbour, r *record) {
 		e.out.overheard(r, e.near.within(n))
 	}
 	e.confirmedBy(n, func(key Key) bool { return key == r.key })
+	if r.class == File && e.cfg.Packet == nil {
+		e.in.overtake(n.name, r.key)
+	}
 	w := e.want(now, n, r.key, r.class)
 	if w == nil {
 		return
 	}
 	if w.class == File && n.confirmed {
-		*e.in.sources.use(r.key >> PieceBits) = n.name
+		e.in.noteSource(now, r.key>>PieceBits, n.name, e.timing())
 	}
 	body := r.data
 	if r.kind == kindSymbols {

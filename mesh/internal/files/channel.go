@@ -19,6 +19,12 @@ const (
 	proofBit    = 1 << (broadcast.PieceBits - 1)
 	PieceWindow = 16               // leaves of a file that are requested at once
 	relayFor    = 10 * time.Minute // that a file is fetched after a neighbour asked for it
+
+	// Files that no neighbour serves, such as pictures that wait for a request, can be many. They
+	// take turns, so that they keep no other file from being sought.
+	unservedAfter = 10 * time.Minute // since the file appeared or was rescheduled
+	maxUnserved   = 32               // that are sought at once
+	unservedTurn  = 5 * time.Minute
 )
 
 // A Piece is a leaf of a file, or the proof of a group of leaves.
@@ -47,7 +53,7 @@ func (fs *Table) piece(key broadcast.Key) (Piece, *file) {
 	p := Piece{Index: int(key & (proofBit - 1)), Proof: key&proofBit != 0}
 	for _, st := range fs.order {
 		p.Root = st.desc.Root
-		if p.key(fs.env.Config.Salt) == key && fs.onRadio(st) && p.leaf() < st.have.Len() {
+		if p.key(fs.env.Config.Salt) == key && fs.receivesByRadio(st) && p.leaf() < st.have.Len() {
 			return p, st
 		}
 	}
@@ -62,9 +68,15 @@ func (p Piece) leaf() int {
 	return p.Index
 }
 
+// receivesByRadio reports whether this node's schedule lets a file arrive on a channel. A restriction
+// that came with the file does not count, as on links: its sender may have lifted it since.
+func (fs *Table) receivesByRadio(st *file) bool {
+	return st.have != nil && fs.rules[st.desc.Root].Rule.Allows(steer.Radio, fs.minute)
+}
+
+// onRadio reports whether the schedules let a file leave on a channel.
 func (fs *Table) onRadio(st *file) bool {
-	e := fs.rules[st.desc.Root]
-	return st.have != nil && e.Rule.Allows(steer.Radio, fs.minute) && e.Passed.Takes(steer.Radio)
+	return fs.receivesByRadio(st) && fs.rules[st.desc.Root].Passed.Takes(steer.Radio)
 }
 
 // has reports whether a piece is on disk. A leaf is there only with its proof.
@@ -89,7 +101,7 @@ func (p Piece) proofOf() Piece { return Piece{p.Root, p.Index / blob.GroupLeaves
 // fetchesByChannel reports whether a file is wanted here or by a neighbour, there is room
 // for it, and neither a link nor a faster channel brings it. The rate is the channel's, in bytes per second.
 func (fs *Table) fetchesByChannel(st *file, rate int64, now step.Time) bool {
-	if st == nil || !fs.onRadio(st) || st.have.Full() || fs.halted(st, now) || len(st.busy) > 0 || fs.comesFaster(st, rate, now) {
+	if st == nil || !fs.receivesByRadio(st) || st.have.Full() || fs.halted(st, now) || len(st.busy) > 0 || fs.comesFaster(st, rate, now) {
 		return false
 	}
 	asked := func(l *link.Link) bool { return fs.on(l).needs[st.desc.Root] }
@@ -106,7 +118,7 @@ func (fs *Table) MissingPieces(now step.Time, rate int64, only map[broadcast.Key
 	slices.SortFunc(wanted, func(a, b *file) int { // all hearers choose the same among equals
 		return cmp.Or(a.rank().Compare(b.rank()), bytes.Compare(a.desc.Root[:], b.desc.Root[:]))
 	})
-	for _, st := range wanted {
+	for _, st := range fs.takeTurns(wanted, now) {
 		if len(keys) >= 12*PieceWindow {
 			break
 		}
@@ -124,6 +136,26 @@ func (fs *Table) MissingPieces(now step.Time, rate int64, only map[broadcast.Key
 		}
 	}
 	return keys
+}
+
+// takeTurns removes the files that no neighbour serves from a list, except those whose turn it is.
+func (fs *Table) takeTurns(files []*file, now step.Time) []*file {
+	turns := map[*file]int{}
+	for _, st := range files {
+		needed := now < st.since.Add(unservedAfter) || now < st.channel.relay
+		if !needed && !fs.links.OnChannel(st.channel.source) {
+			turns[st] = len(turns) / maxUnserved
+		}
+	}
+	if len(turns) <= maxUnserved {
+		return files
+	}
+	count := (len(turns) + maxUnserved - 1) / maxUnserved
+	current := int(time.Duration(now)/unservedTurn) % count
+	return slices.DeleteFunc(files, func(st *file) bool {
+		turn, unserved := turns[st]
+		return unserved && turn != current
+	})
 }
 
 // ChannelKey returns the key of the first leaf of the file in a slot.
@@ -147,7 +179,7 @@ func (fs *Table) Confirmed(here []blob.Root, offered []broadcast.Key) map[broadc
 // Relay downloads a file for a while, because a neighbour on a channel requested a piece of it.
 func (fs *Table) Relay(key broadcast.Key) {
 	_, st := fs.piece(key)
-	if st == nil {
+	if st == nil || !fs.onRadio(st) {
 		return
 	}
 	fetched := fs.wanted(st)
@@ -178,7 +210,7 @@ func (fs *Table) WantsPiece(key broadcast.Key, rate int64, now step.Time) bool {
 // PieceRequested records a node's request, and describes the piece if it is on disk.
 func (fs *Table) PieceRequested(key broadcast.Key, by identity.NodeID) (broadcast.Item, bool) {
 	p, st := fs.piece(key)
-	if st == nil || !st.has(p) {
+	if st == nil || !fs.onRadio(st) || !st.has(p) {
 		return broadcast.Item{}, false
 	}
 	st.downloader(by)
@@ -191,7 +223,8 @@ func (fs *Table) PieceRequested(key broadcast.Key, by identity.NodeID) (broadcas
 // It counts as progress for every downloader on the channel.
 func (fs *Table) SendPiece(key broadcast.Key, now step.Time) (p Piece, ok bool) {
 	p, st := fs.piece(key)
-	if ok = st != nil && st.has(p); !ok || p.Proof {
+	ok = st != nil && fs.onRadio(st) && st.has(p)
+	if !ok || p.Proof {
 		return p, ok
 	}
 	for _, t := range st.downloaders {

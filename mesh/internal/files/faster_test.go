@@ -1,6 +1,7 @@
 package files
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -40,4 +41,28 @@ func TestASlowChannelWaitsForAFasterOneThatDelivers(t *testing.T) {
 	want("behind another file on the fast channel", slow, true)
 	deliver(fast, 2*time.Second)
 	want("the fast channel brings only other files", slow, false)
+}
+
+func TestUnservedFilesTakeTurns(t *testing.T) {
+	b := componenttest.New(t, step.Limits{})
+	fs := New(b.Env, b.Links, b.Index, b.Tags)
+	var files []*file
+	for range 3 * maxUnserved {
+		files = append(files, &file{})
+	}
+	sought := map[*file]bool{}
+	for turn := range 3 {
+		now := step.Time(0).Add(unservedAfter + time.Duration(turn)*unservedTurn)
+		fresh := &file{since: now}
+		list := fs.takeTurns(append(slices.Clone(files), fresh), now)
+		if len(list) != maxUnserved+1 || !slices.Contains(list, fresh) {
+			t.Fatalf("turn %d: %d files are sought, want %d and the new one", turn, len(list), maxUnserved)
+		}
+		for _, st := range list[:maxUnserved] {
+			sought[st] = true
+		}
+	}
+	if len(sought) != len(files) {
+		t.Errorf("%d files had a turn, want all %d", len(sought), len(files))
+	}
 }

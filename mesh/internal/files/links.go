@@ -67,11 +67,13 @@ func (fs *Table) LinkUp(l *link.Link) {
 	}
 }
 
-// LinkReady asks a new neighbour which leaves it has of the incomplete files.
+// LinkReady asks a new neighbour which leaves it has of the incomplete files. It also asks for
+// the files that the neighbour has restricted: the answer shows whether that still holds.
 func (fs *Table) LinkReady(l *link.Link) {
 	var f frame.BlobAsk
 	for _, st := range fs.order {
-		if st.have == nil || st.have.Full() || !fs.wantedOver(l, st) {
+		lacking := st.have != nil && !st.have.Full() && fs.wantedOver(l, st)
+		if !lacking && !fs.restrictedBy(l, st) {
 			continue
 		}
 		f.Roots = append(f.Roots, st.desc.Root)
@@ -124,6 +126,7 @@ func (fs *Table) Handle(l *link.Link, f frame.Frame, t step.Token, obs Observer)
 		fs.receivedBlobAsk(l, f)
 	case frame.BlobHave:
 		fs.receivedBlobHave(l, f)
+		fs.followRestriction(l, f.Root, obs) // a BLOBRULE, if there is one, comes first
 	case frame.BlobWant:
 		fs.receivedBlobWant(l, f)
 	case frame.BlobEnd:

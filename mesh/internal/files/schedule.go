@@ -76,6 +76,12 @@ func (fs *Table) allowsUpload(l *link.Link, st *file) bool {
 	return fs.allowsDownload(l, st) && fs.rules[st.desc.Root].Passed.Takes(fs.medium(l))
 }
 
+// KeptOff reports whether the file in a slot may not leave over this kind of link.
+func (fs *Table) KeptOff(l *link.Link, slot uint32) bool {
+	e := fs.rules[fs.bySlot[slot]]
+	return !max(e.Rule.Way, e.Passed).Takes(fs.medium(l))
+}
+
 // Scheduled reports whether a file has a transfer schedule. Its bundle is then not delivered
 // directly, since a USB drive must be able to find it.
 func (fs *Table) Scheduled(d *blob.Descriptor) bool {
@@ -171,9 +177,22 @@ func (fs *Table) receivedRule(l *link.Link, f frame.BlobRule, obs Observer) {
 		delete(fs.on(l).have, f.Root)
 		fs.next = min(fs.next, fs.env.Now.Add(announceFast))
 	}
-	if e := fs.rules[f.Root]; e.Passed > f.Way && e.By == nameOf(l) {
-		e.Passed = f.Way
-		fs.saveSchedule(f.Root, e, obs, func(error) {})
+	fs.followRestriction(l, f.Root, obs)
+}
+
+// restrictedBy reports whether a file's link restriction was inherited from this neighbour.
+func (fs *Table) restrictedBy(l *link.Link, st *file) bool {
+	e := fs.rules[st.desc.Root]
+	return e.Passed != steer.AnyWay && e.By == nameOf(l) && l.Supports(frame.FeatureSwarm)
+}
+
+// followRestriction loosens an inherited link restriction if the neighbour that sent it has.
+func (fs *Table) followRestriction(l *link.Link, root blob.Root, obs Observer) {
+	st, e := fs.byRoot[root], fs.rules[root]
+	way := fs.on(l).theirSchedule[root].Way
+	if st != nil && fs.restrictedBy(l, st) && way < e.Passed {
+		e.Passed = way
+		fs.saveSchedule(root, e, obs, func(error) {})
 	}
 }
 

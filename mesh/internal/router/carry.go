@@ -93,6 +93,9 @@ func (rt *Router) invite(l *link.Link, list []index.Ref) {
 		if sprayed && (e.Has&l.Bit == 0 || rt.freeCopy(l, e)) {
 			continue // it is offered the bundle, or needs no replica to pass it on
 		}
+		if !sprayed && rt.files.KeptOff(l, at.Slot) {
+			continue // it could never answer, and its open invitation would keep out a carrier that can
+		}
 		if again := rt.on(l).invited[at].again; rt.env.Now < again {
 			if rt.onlyWay(l, e) {
 				rt.queries.spread = min(rt.queries.spread, again)
@@ -250,7 +253,10 @@ func (rt *Router) FileRescheduled(slot uint32, restricted bool) {
 }
 
 // ScheduleApplied looks for carriers again, which the new schedule may allow.
-func (rt *Router) ScheduleApplied() { rt.querySoon() }
+func (rt *Router) ScheduleApplied() {
+	rt.querySoon()
+	rt.spraySoon()
+}
 
 // giveReplicas passes replicas to a neighbour that has the leaves. The budget is lowered on
 // disk first, so a failure can lose a replica but never add one.

@@ -51,6 +51,7 @@ type Files interface {
 	Downloaded(slot uint32) (leaves int, open bool)
 	Uploading(l *link.Link, slot uint32) bool
 	Scheduled(d *blob.Descriptor) bool
+	KeptOff(l *link.Link, slot uint32) bool
 }
 
 // New returns a router that knows no paths.
