@@ -223,6 +223,7 @@ type File struct {
 	Filed      bool   // it belongs to a mission or to the server's list, and is offered to no device
 	Attachment bool   // it is the saved file of such an entry, and in no chat
 	ContentID  string // for sending: files with one ContentID share one encrypted copy
+	QuickPic   bool   // for sending: it is a photo with its marker appended
 
 	// For an outgoing file: the name of a recipient whose device has failed to download it, and
 	// whether a client of every recipient has it.

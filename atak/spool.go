@@ -104,7 +104,7 @@ func (h *fileHost) Files(ctx context.Context, in string) (out []depot.Held, err 
 
 func (h *fileHost) SendFile(ctx context.Context, to string, f depot.Held, once string, r io.Reader) (string, error) {
 	if u, ok := h.user.(Filer); ok {
-		id, err := u.SendTyped(ctx, ConversationID(to), File{Name: f.Name, MediaType: f.Type, ContentID: f.ContentID}, once, r)
+		id, err := u.SendTyped(ctx, ConversationID(to), File{Name: f.Name, MediaType: f.Type, ContentID: f.ContentID, QuickPic: f.QuickPic}, once, r)
 		return string(id), err
 	}
 	id, err := h.user.SendFile(ctx, ConversationID(to), f.Name, once, r)

@@ -65,9 +65,44 @@ func (p Photo) Write(w io.Writer, r io.ReaderAt, size int64) error {
 		return err
 	})
 	if err == nil {
-		_, err = w.Write(append(binary.BigEndian.AppendUint16(slices.Clone(p.marker), uint16(len(p.marker))), markerSign...))
+		_, err = w.Write(trailer(p.marker))
 	}
 	return err
+}
+
+// trailer returns the bytes that follow a photo.
+func trailer(marker []byte) []byte {
+	return append(binary.BigEndian.AppendUint16(slices.Clone(marker), uint16(len(marker))), markerSign...)
+}
+
+// RemarkedTrailer returns the bytes that make another image a quick picture with the marker of
+// r, which Photo.Write has written. remark is added to the marker's remarks, unless the marker
+// would become too long. The result is nil if r has no marker.
+func RemarkedTrailer(r io.ReaderAt, size int64, remark string) []byte {
+	marker, _ := markerOf(r, size)
+	e, ok := quickMarker(marker)
+	if !ok {
+		return nil
+	}
+	if cot.Undated(marker) {
+		setFixedDate(&e)
+	}
+	if e.Find("remarks") == nil {
+		e.Detail = append(e.Detail, cot.E("remarks"))
+	}
+	remarks := e.Find("remarks")
+	remarks.Text = strings.TrimSpace(remarks.Text + "\n" + remark)
+	if remarked := e.XML(); len(remarked) <= maxMarker {
+		marker = remarked
+	}
+	return trailer(marker)
+}
+
+// setFixedDate dates a marker that has no date. The current time would change a package's hash with
+// each download.
+func setFixedDate(e *cot.Event) {
+	fixed := time.Unix(0, 0)
+	e.Time, e.Start, e.Stale = fixed, fixed, fixed
 }
 
 // markerOf returns the marker appended to a photo, or nil, and the offset at which the photo ends.
@@ -91,9 +126,8 @@ func Wrap(w io.Writer, uid, name string, r io.ReaderAt, size int64) error {
 	var markerUID string
 	marker, end := markerOf(r, size)
 	if e, ok := quickMarker(marker); ok {
-		if cot.Undated(marker) { // the current time would change the package's hash with each download
-			fixed := time.Unix(0, 0)
-			e.Time, e.Start, e.Stale = fixed, fixed, fixed
+		if cot.Undated(marker) {
+			setFixedDate(&e)
 		}
 		markerUID, size = e.UID, end
 		err = p.Add("marker.cot", markerUID, bytes.NewReader(e.XML()))

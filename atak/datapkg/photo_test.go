@@ -87,3 +87,22 @@ func FuzzWrap(f *testing.F) {
 		}
 	})
 }
+
+func TestRemarkedTrailerMakesAnotherQuickPicture(t *testing.T) {
+	remarked := strings.Replace(quick, "<detail/>", "<detail><remarks>ford</remarks></detail>", 1)
+	for marker, want := range map[string]string{quick: ">Reduced.<", remarked: "Reduced.</remarks>"} {
+		full := bytes.NewReader(append([]byte("full"), trailer([]byte(marker))...))
+		got := wrapped(t, "a.jpg", append([]byte("small"), RemarkedTrailer(full, full.Size(), "Reduced.")...))
+		var all string
+		for _, body := range got {
+			all += body + "|"
+		}
+		kept := strings.Contains(all, "ford") == strings.Contains(marker, "ford")
+		if len(got) != 2 || !kept || !strings.Contains(all, want) || !strings.Contains(all, "small|") {
+			t.Errorf("package = %q, want the small image, and its marker with the old remarks and %q", got, want)
+		}
+	}
+	if got := RemarkedTrailer(strings.NewReader("no marker here"), 14, "Reduced."); got != nil {
+		t.Errorf("trailer of a plain photo = %q, want none", got)
+	}
+}

@@ -55,6 +55,8 @@ type Held struct {
 	// ContentID identifies the bytes of a file that is to be sent. Files with one ContentID share one
 	// encrypted copy.
 	ContentID string
+	// QuickPic says that a file that is to be sent is a photo with its marker appended.
+	QuickPic bool
 }
 
 // A Host gives a Depot access to one user's messages, map and clients. The bridge implements it.

@@ -42,7 +42,7 @@ func (h Depot) send(ctx context.Context, to string, f Entry, once string) (strin
 	}
 	body := piped(func(w io.Writer) error { return photo.Write(w, r, f.Size) })
 	defer body.Close()
-	return h.SendFile(ctx, to, Held{Name: photo.Name, Type: photo.MediaType, ContentID: "photo of " + f.Hash}, once, body)
+	return h.SendFile(ctx, to, Held{Name: photo.Name, Type: photo.MediaType, ContentID: "photo of " + f.Hash, QuickPic: true}, once, body)
 }
 
 func quickPicture(r io.ReaderAt, size int64) (datapkg.Photo, bool) {

@@ -20,6 +20,7 @@ import (
 	"outrider/node/folder"
 	"outrider/node/internal/httpapi/apierr"
 	"outrider/node/internal/httpapi/httpd"
+	"outrider/node/internal/messaging/pictures"
 )
 
 // fileRoutes move files, which may take hours: the session at a page then stays.
@@ -40,7 +41,7 @@ func (f fileRoutes) add(m *router) {
 			"is here. Files whose content was erased are left out.",
 	})
 	m.Handle("POST /v1/files", httpd.Active, f.send, httpd.Files, httpd.PerItem("max-file")).Describe(httpd.Doc{
-		Summary: "Send a file", Query: "to in name precedence ttl_s burn_s age_s whole screenshot way hours upload size", Request: httpd.Binary,
+		Summary: "Send a file", Query: "to in name precedence ttl_s burn_s age_s whole screenshot photo way hours upload size", Request: httpd.Binary,
 		Response: httpd.Fields{"": wire.Message{}, "folder": folder.Report{}}, Status: 201, Idempotent: true,
 		Text: "The body is the file, of any length up to the limit. It is streamed: compressed if that helps, encrypted, and " +
 			"written in pieces of 16 KiB as it arrives. No plaintext reaches the disk. `Content-Type` becomes the file's " +
@@ -48,7 +49,9 @@ func (f fileRoutes) add(m *router) {
 			"`Idempotency-Key` is read to its end, to check that the file is the same, and the file is sent once.\n\n" +
 			"`screenshot=1` sets `file.screenshot` for recipients and the archive. `way` and `hours` set the transfer " +
 			"schedule. With `upload` and `size` and no body, it sends a resumable upload; while bytes of that are missing, " +
-			"the response is `409 wrong_offset`.",
+			"the response is `409 wrong_offset`.\n\n" +
+			"`photo=1` sends an image unchanged, but on a slow path as `POST /v1/photos` does with `on_request=1`. It has " +
+			"no effect together with a transfer schedule.",
 	})
 	m.Handle("GET /v1/files/{id}", httpd.Users, f.get, httpd.PerItem("files"), httpd.PerItem("max-file")).Describe(httpd.Doc{
 		Summary: "Download a file", Query: "as wait", Response: httpd.AnyMedia,
@@ -70,7 +73,7 @@ func (f fileRoutes) add(m *router) {
 // in the query. With upload, the file has come before.
 func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	defer r.Session.Hold()()
-	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "age_s", "whole", "screenshot", "way", "hours", "upload", "size")
+	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "age_s", "whole", "screenshot", "photo", "way", "hours", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -133,6 +136,12 @@ func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	if d.Rule, err = transfers.Rule(q); err != nil {
 		return err
 	}
+	var plan pictures.Plan
+	if q["photo"] == "1" {
+		plan = pictures.For(r.Session.Talk().Transfers(), d, true)
+	} else if q["photo"] != "" {
+		return httpd.BadRequest("photo must be 1")
+	}
 	var report *folder.Report
 	if d.MediaType == folder.MediaType && d.Name != "" {
 		d.Name, report = folder.FileName(d.Name), new(folder.Report)
@@ -140,7 +149,7 @@ func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		defer cleaned.Close()
 		file = &limitedBody{r: cleaned, left: f.most}
 	}
-	m, err := r.Session.SendFile(r.Context(), d, file)
+	m, err := plan.Send(r.Context(), r.Session.SendFile, d, file)
 	if err == nil && upload != nil {
 		upload.Sent(fileLives(r.Session, m.ID))
 	}

@@ -21,6 +21,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/internal/httpapi/httpd"
 	"outrider/node/internal/messaging/fieldreport"
+	"outrider/node/internal/messaging/pictures"
 	"outrider/node/live"
 )
 
@@ -98,6 +99,7 @@ func (c messageRoutes) add(m *router) {
 	m.Include(find.Routes())
 	m.Include(drawers.Routes())
 	m.Include(transfers.Routes())
+	m.Include(pictures.Routes())
 	m.Include(objects.Routes())
 	m.Include(fieldreport.ListRoutes())
 	drawerRoutes(m)
@@ -304,6 +306,10 @@ func messageView(m chat.Message) wire.Message {
 		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete, Changes: f.Changes}
 		v.File.NoInline, v.File.Screenshot = f.NoInline, f.Screenshot
 		v.File.Preview = base64.StdEncoding.EncodeToString([]byte(f.Preview))
+		v.File.Reduced = f.Reduced
+		if !f.ReducedCopy.IsZero() {
+			v.File.ReducedCopy = f.ReducedCopy.String()
+		}
 	}
 	if l := m.Location; l != nil {
 		v.Location = live.LocationView(l, m.Sent)

@@ -85,6 +85,8 @@ var endpoints = []struct {
 	{"GET", "/v1/marks", "", 200, "user"},
 	{"GET", "/v1/files/" + msg7 + "/transfer", "", 200, "user"},
 	{"POST", "/v1/files/" + msg7 + "/transfer", `{"state":"paused"}`, 200, "user"},
+	{"POST", "/v1/files/" + msg7 + "/request", "", 200, "user"},
+	{"GET", "/v1/files/path?to=Bob", "", 200, "user"},
 	{"POST", "/v1/marks", `{"to":"Bob","muted":true}`, 200, "user"},
 	{"GET", "/v1/rooms", "", 200, "user"},
 	{"POST", "/v1/rooms", `{"title":"Convoy","members":["Bob"]}`, 201, "user"},

@@ -4,8 +4,10 @@ import (
 	"context"
 	"testing"
 
+	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 	"outrider/node/chat"
+	"outrider/node/internal/httpapi/httpd"
 )
 
 func (fakeTalk) Transfers() chat.Transfers { return fakeTransfers{} }
@@ -20,6 +22,25 @@ func (f fakeTransfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Tr
 func (fakeTransfers) Steer(_ context.Context, _ chat.MessageID, c steer.Change) (t chat.Transfer, err error) {
 	t.Rule = c.On(t.Rule)
 	return t, nil
+}
+
+func (fakeTransfers) PathOfFiles(identity.Conversation) (uint64, bool, error) { return 9600, true, nil }
+
+func (fakeTransfers) Request(_ context.Context, id chat.MessageID) (chat.Message, error) {
+	return chat.Message{ID: id}, nil
+}
+
+func TestPictureFlagsAreChecked(t *testing.T) {
+	b := newBench(t)
+	token := b.login("Alice")
+	b.socket("POST", "/v1/files?to=Bob&name=x&photo=yes", "x").bearer(token).want(400, "bad_request")
+	b.socket("POST", "/v1/photos?to=Bob&name=x&size=ready&on_request=yes", "x").bearer(token).want(400, "bad_request")
+}
+
+func TestReadTokensCannotRequestAPicture(t *testing.T) {
+	if got := httpd.UserScopes.Of("POST /v1/files/{id}/request"); got != "edit" {
+		t.Errorf("scope = %q, want edit: a request spends airtime", got)
+	}
 }
 
 func TestSteeringIsRead(t *testing.T) {

@@ -75,6 +75,7 @@ type Made struct {
 	Preview   []byte   // a JPEG; nil for none
 	Notes     []string // what the sender should know
 
+	small  *image.RGBA // upright and of the size Small; nil for a video, or if it was not decoded
 	memory *os.File
 	left   budget      // the remaining memory budget, in bytes
 	keep   func(int64) // gives back all but this many bytes of the borrowed memory
@@ -155,7 +156,7 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 		m.set(s.clean)
 	}
 	form, smaller := forms[size]
-	img, err := m.pixels(ctx, f, s, max(form.side, 2*previewSide))
+	img, err := m.pixels(ctx, f, s, max(form.side, forms[Small].side))
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -173,7 +174,8 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 		}
 		img = less
 	}
-	m.Preview = preview(img, s.up)
+	m.small = turned(shrunk(img, forms[Small].side), s.up)
+	m.Preview = preview(m.small, 0)
 	return nil
 }
 

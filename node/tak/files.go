@@ -25,6 +25,9 @@ func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.
 	if err != nil {
 		return "", err
 	}
+	if f.QuickPic {
+		return u.sendQuickPic(ctx, fileDraft(id, f, once), !atak.IsRemote(to), r)
+	}
 	m, err := u.session.SendFile(ctx, fileDraft(id, f, once), r)
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }

@@ -101,6 +101,9 @@ func (u *account) SendTextAs(ctx context.Context, to atak.ConversationID, text, 
 		return "", err
 	}
 	m, err := u.session.Send(ctx, chat.Draft{To: id, Text: text, Once: once, ClientID: clientID})
+	if err == nil && isPictureRequest(text) {
+		u.requestPicture(ctx, m)
+	}
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }
 

@@ -31,6 +31,11 @@ type File struct {
 	PurgeSalt [16]byte `json:",omitzero"`
 	// Filed says that the file belongs to a list, from which clients download on demand.
 	Filed bool `json:",omitempty"`
+
+	// Reduced marks a small copy of a picture. The picture itself is the next file of its sender.
+	Reduced bool `json:",omitempty"`
+	// OnRequest says that the sender keeps the file off radios until a reader reports WaitRequested.
+	OnRequest bool `json:",omitempty"`
 }
 
 const (
@@ -49,6 +54,7 @@ const (
 	KindFastAES   format.Type = 51 // identity.Suites.FastAES
 	KindManySaved format.Type = 52 // accepts more saved items from one author than release 2 does
 	KindPurgeSalt format.Type = 53 // supports File.PurgeSalt
+	KindOnRequest format.Type = 54 // can request a file that has File.OnRequest
 )
 
 // withFileKinds returns the set of kinds, plus the file capabilities of this machine.
@@ -60,7 +66,7 @@ func withFileKinds(kinds ...uint64) identity.Kinds {
 	if local.FastAES {
 		kinds = append(kinds, uint64(KindFastAES))
 	}
-	return identity.KindsOf(append(kinds, uint64(KindManySaved), uint64(KindPurgeSalt))...)
+	return identity.KindsOf(append(kinds, uint64(KindManySaved), uint64(KindPurgeSalt), uint64(KindOnRequest))...)
 }
 
 // SafeName returns a name under which the file can safely be stored.
@@ -94,6 +100,8 @@ type wireFile struct {
 	Screenshot bool   `cbor:"21,keyasint,omitempty"`
 	PurgeSalt  []byte `cbor:"11,keyasint,omitempty"`
 	Filed      bool   `cbor:"22,keyasint,omitempty"`
+	Reduced    bool   `cbor:"23,keyasint,omitempty"`
+	OnRequest  bool   `cbor:"24,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -107,6 +115,7 @@ func (f File) Encode() ([]byte, error) {
 	w := wireFile{
 		Name: f.Name, Type: f.Type, Size: f.Seal.Size, Root: slices.Clone(f.Seal.Blob.Root[:]), Length: f.Seal.Blob.Length,
 		Key: slices.Clone(f.Seal.Key[:]), Preview: []byte(f.Preview), Screenshot: f.Screenshot, Filed: f.Filed,
+		Reduced: f.Reduced, OnRequest: f.OnRequest,
 	}
 	if f.Shared() {
 		w.PurgeSalt = f.PurgeSalt[:]
@@ -141,6 +150,7 @@ func ParseFile(body []byte) (File, error) {
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},
 		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed&packZstd != 0,
 	}}
+	f.Reduced, f.OnRequest = w.Reduced, w.OnRequest
 	copy(f.Original[:], w.Original)
 	copy(f.PurgeSalt[:], w.PurgeSalt)
 	if w.Packed&packChaCha != 0 {

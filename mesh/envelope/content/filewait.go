@@ -7,13 +7,17 @@ type WaitCause uint8
 
 // The causes.
 const (
-	WaitNone    WaitCause = iota // nothing holds it there
-	WaitDisk                     // the disk has no space for it
-	WaitQuota                    // the node's limit for files is reached
-	WaitStopped                  // a user has paused or cancelled it
-	WaitDamaged                  // the disk has lost a part, which may come again
-	WaitLost                     // the sender's disk has lost a part, and no other copy was found
-	WaitClient                   // the recipient's node has the file, but a TAK client did not get it from there
+	WaitNone      WaitCause = iota // nothing holds it there
+	WaitDisk                       // the disk has no space for it
+	WaitQuota                      // the node's limit for files is reached
+	WaitStopped                    // a user has paused or cancelled it
+	WaitDamaged                    // the disk has lost a part, which may come again
+	WaitLost                       // the sender's disk has lost a part, and no other copy was found
+	WaitClient                     // the recipient's node has the file, but a TAK client did not get it from there
+	WaitRequested                  // the recipient has requested a file that is sent on request
+
+	// WaitUnrequested is the state of such a file before that. It is never reported.
+	WaitUnrequested
 )
 
 // A Wait is why a file does not move on a node. It is zero if nothing holds the file there.
@@ -66,7 +70,7 @@ func ParseFileReport(body []byte) (*FileReport, error) {
 		return nil, malformed("file report: a field is out of bounds")
 	}
 	r := &FileReport{Device: identity.DeviceID(f.Device), Sent: f.Sent}
-	if f.Cause <= uint64(WaitClient) {
+	if f.Cause <= uint64(WaitRequested) {
 		r.Wait = Wait{WaitCause(f.Cause), f.Bytes}
 	}
 	return r, nil

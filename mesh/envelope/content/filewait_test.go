@@ -22,7 +22,7 @@ func TestFileReportIsAnEmptyReceipt(t *testing.T) {
 	if got, err := ParseFileReport(plain); got != nil || err != nil {
 		t.Errorf("report in a plain receipt = %+v, %v; want none", got, err)
 	}
-	later, _ := FileReport{Wait: Wait{WaitClient + 1, 5}}.Encode()
+	later, _ := FileReport{Wait: Wait{WaitRequested + 1, 5}}.Encode()
 	if got, err := ParseFileReport(later); err != nil || got.Wait != (Wait{}) {
 		t.Errorf("report with an unknown cause = %+v, %v; want no wait", got, err)
 	}

@@ -11,13 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime/debug"
 	"time"
 
-	"outrider/mesh/memory"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/messaging/pictures"
 	"outrider/node/photo"
 )
 
@@ -44,12 +43,14 @@ type Call struct {
 	Send          func(context.Context, chat.FileDraft, io.Reader) (chat.Message, error)
 	// Patiently runs the given function without the request's usual deadline.
 	Patiently func(work func())
+	// Plan says whether a reduced copy goes first. The zero value sends none.
+	Plan pictures.Plan
 }
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
 // maxUpload returns the size limit in bytes. It is less than MaxBytes on a node with little memory.
-func maxUpload() int64 { return min(MaxBytes, memory.MaxHold()>>20<<20) }
+func maxUpload() int64 { return min(MaxBytes, pictures.MaxBuffered()) }
 
 func tooLarge() error {
 	return invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", maxUpload()>>20))
@@ -65,7 +66,7 @@ func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []st
 			return m, nil, invalid("preview is a JPEG of at most 4 KiB without metadata, in base64url without padding")
 		}
 		c.Draft.Preview = string(preview)
-		m, err = c.Send(ctx, c.Draft, c.Body)
+		m, err = c.Plan.Send(ctx, c.Send, c.Draft, c.Body)
 		return m, nil, err
 	}
 	size, err := photo.ParseSize(c.Size)
@@ -96,16 +97,17 @@ func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []st
 func (c Call) convertAndSend(ctx context.Context, size photo.Size) (m chat.Message, notes []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, convertTimeout)
 	defer cancel()
-	f, err := photo.Memory()
+	in, err := pictures.NewBuffer()
 	if err != nil {
 		return m, nil, err
 	}
-	in := upload{file: f}
-	defer in.close()
-	if err := in.receive(ctx, c.Body); err != nil {
+	defer in.Close()
+	if err := in.Fill(ctx, c.Body, maxUpload()); errors.Is(err, pictures.ErrTooLarge) {
+		return m, nil, tooLarge()
+	} else if err != nil {
 		return m, nil, err
 	}
-	made, err := photo.Make(ctx, f, c.Draft.Name, size)
+	made, err := photo.Make(ctx, in.File, c.Draft.Name, size)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = invalid(fmt.Sprintf("the node does not make that smaller in %v: send it in full, or with outrider photo", convertTimeout))
 	}
@@ -116,38 +118,7 @@ func (c Call) convertAndSend(ctx context.Context, size photo.Size) (m chat.Messa
 	c.Draft.Name = made.Name
 	c.Draft.MediaType = cmp.Or(made.MediaType, c.Draft.MediaType)
 	c.Draft.Preview = string(made.Preview)
+	c.Plan.AddCopy(&c.Draft, made)
 	m, err = c.Send(ctx, c.Draft, made)
 	return m, made.Notes, err
-}
-
-// An upload is an in-memory file that reserves memory as it grows.
-type upload struct {
-	file     *os.File
-	releases []func()
-}
-
-func (u *upload) receive(ctx context.Context, body io.Reader) error {
-	const step = 1 << 20
-	for size := int64(0); ; {
-		release, err := memory.Hold(ctx, step)
-		if err != nil {
-			return err
-		}
-		u.releases = append(u.releases, memory.OffHeap(step), release)
-		n, err := io.Copy(u.file, io.LimitReader(body, step))
-		size += n
-		if size > maxUpload() {
-			return tooLarge()
-		}
-		if err != nil || n < step {
-			return err
-		}
-	}
-}
-
-func (u *upload) close() {
-	u.file.Close()
-	for _, release := range u.releases {
-		release()
-	}
 }

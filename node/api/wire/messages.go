@@ -95,6 +95,9 @@ type File struct {
 	Changes   uint64 `json:"changes,omitempty"`   // encrypted size of the delta, if only a delta is sent
 
 	Screenshot bool `json:"screenshot,omitempty"`
+
+	Reduced     bool   `json:"reduced,omitempty"`      // it is a small copy of a picture, which is another message
+	ReducedCopy string `json:"reduced_copy,omitempty"` // of a picture sent from this node: the message of its small copy
 }
 
 // A Location is a position that was shared.

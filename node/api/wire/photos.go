@@ -9,3 +9,8 @@ type SentPhoto struct {
 	Message Message  `json:"message"`
 	Notes   []string `json:"notes"` // remarks for the sender
 }
+
+// A FilePath is the response of GET /v1/files/path.
+type FilePath struct {
+	RateBps uint64 `json:"rate_bps"` // of the slowest radio on the way; 0 if none is known
+}

@@ -126,7 +126,10 @@ func (c *Changes) converted(ctx context.Context, id chat.MessageID, aes content.
 		return false, nil
 	}
 	t := c.hist.Begin()
-	r.File = &history.FileRecord{Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before, Labels: r.File.Labels}
+	r.File = &history.FileRecord{
+		Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before, Labels: r.File.Labels,
+		Twin: r.File.Twin, Held: r.File.Held,
+	}
 	r.File.Body, t.Err = aes.Encode()
 	c.around.Pin(t, r)
 	t.Add(c.hist.NameOps(r)...)

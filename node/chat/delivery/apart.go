@@ -56,6 +56,11 @@ func (ru *Rules) refusal(r *history.Record) (why *chat.PolicyError) {
 	return nil
 }
 
+// RefusesFile reports whether a policy would refuse to send a file to a conversation.
+func (ru *Rules) RefusesFile(to identity.Conversation, file *history.FileRecord) bool {
+	return ru.refusal(&history.Record{Out: true, In: to.ID, Kind: to.Kind, Type: chat.TypeFile, File: file}) != nil
+}
+
 // mayReach returns an error if policy separates this user from all other members of a conversation.
 func (ru *Rules) mayReach(in identity.Conversation) error {
 	var group string

@@ -51,7 +51,7 @@ func (fw *FileWaits) report(ctx context.Context, r *history.Record, wait content
 }
 
 // mayReport is false where no receipt would be sent either. In a large room only the sender
-// reports, because each report goes to every member.
+// reports, because each report goes to every member, and a reader who has requested the file.
 func (fw *FileWaits) mayReport(r *history.Record) bool {
 	if r.Sealed == nil || fw.outbox.mayWrite() != nil {
 		return false
@@ -60,7 +60,8 @@ func (fw *FileWaits) mayReport(r *history.Record) bool {
 		return true
 	}
 	info, _ := fw.epochs.Ring.Info(r.Sealed.Epoch)
-	return (!info.Large || epochs.Few(len(info.Members))) && !r.Unverified && !fw.marks.Hides(r.To()) && fw.rules.Withheld(r) == ""
+	affordable := !info.Large || epochs.Few(len(info.Members)) || r.File.Requested && !r.File.Done
+	return affordable && !r.Unverified && !fw.marks.Hides(r.To()) && fw.rules.Withheld(r) == ""
 }
 
 // send submits a report, in the epoch of the file's message if that is still in use.
@@ -122,7 +123,7 @@ func heeds(r *history.Record, h history.HeardWait) bool {
 	if r.WrittenHere() {
 		return h.Wait.Cause != content.WaitLost && slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == h.Device })
 	}
-	return h.Device == r.From && h.Wait.Cause != content.WaitClient
+	return h.Device == r.From && h.Wait.Cause != content.WaitClient && h.Wait.Cause != content.WaitRequested
 }
 
 func (fw *FileWaits) hear(ctx context.Context, r *history.Record, h history.HeardWait) error {

@@ -308,6 +308,10 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	v := chat.File{Name: f.Name, Preview: f.Preview, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
 	v.Screenshot = f.Screenshot || screenshotName.MatchString(f.Name)
 	v.Filed = f.Filed
+	v.Reduced = f.Reduced
+	if !f.Reduced {
+		v.ReducedCopy = r.File.Twin
+	}
 	if !policy.ShowsInline(fs.Cfg.Policies.Policy(fs.User).PreviewTypes, f.Name) {
 		v.NoInline, v.Preview = true, ""
 	}

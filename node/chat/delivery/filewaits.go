@@ -36,7 +36,9 @@ type FileWaits struct {
 	undelivered *undelivered
 	files       *Files
 	outbox      *outbox
-	early       []earlyReport // the oldest first
+	early       []earlyReport           // the oldest first
+	locked      func(do func())         // see Deps.Locked
+	releasing   map[chat.MessageID]bool // held files whose schedule is being changed
 
 	mu        sync.Mutex
 	shortages map[chat.MessageID]chat.RemoteShortage
@@ -106,7 +108,10 @@ func (fw *FileWaits) Of(r *history.Record, complete bool) chat.FileWait {
 	if o.Here.Cause != content.WaitNone {
 		return chat.FileWait{Wait: o.Here, User: fw.User}
 	}
-	return fw.elsewhere(r, o)
+	if wait := fw.elsewhere(r, o); wait.Cause != content.WaitNone {
+		return wait
+	}
+	return chat.FileWait{Wait: content.Wait{Cause: fw.requestState(r)}, User: sender}
 }
 
 // elsewhere returns what holds a file at the other end. A neighbour's word is the most recent,
@@ -122,7 +127,8 @@ func (fw *FileWaits) elsewhere(r *history.Record, o chat.Obstacle) chat.FileWait
 		}
 	}
 	for _, h := range r.File.Heard {
-		if h.Wait.Cause != content.WaitNone && (!r.WrittenHere() || h.User != fw.User && !r.HasAll(h.Device)) {
+		obstacle := h.Wait.Cause != content.WaitNone && h.Wait.Cause != content.WaitRequested
+		if obstacle && (!r.WrittenHere() || h.User != fw.User && !r.HasAll(h.Device)) {
 			return chat.FileWait{Wait: h.Wait, User: h.User}
 		}
 	}
@@ -228,6 +234,7 @@ func (fw *FileWaits) review(ctx context.Context, id chat.MessageID, rv *review) 
 		fw.noteFailure(id, failed)
 		return wait.Cause != content.WaitNone || failed, fw.report(ctx, r, wait, rv)
 	}
+	releasing := fw.releaseIfRequested(r)
 	var wait content.Wait
 	var remote chat.FileWait
 	if isNeeded(r) {
@@ -242,10 +249,13 @@ func (fw *FileWaits) review(ctx context.Context, id chat.MessageID, rv *review) 
 	} else if wait.Cause != content.WaitStopped {
 		wait = content.Wait{} // damage is reported once the repair has failed
 	}
-	return wait.Cause != content.WaitNone || remote.Bytes > 0 || rv.giveUp > 0, fw.report(ctx, r, wait, rv)
+	return releasing || wait.Cause != content.WaitNone || remote.Bytes > 0 || rv.giveUp > 0, fw.report(ctx, r, wait, rv)
 }
 
 func (fw *FileWaits) atRecipient(r *history.Record, o chat.Obstacle) content.Wait {
+	if !r.File.Done && r.File.Requested && o.Here.Cause == content.WaitNone {
+		return content.Wait{Cause: content.WaitRequested}
+	}
 	if !r.File.Done {
 		return o.Here
 	}

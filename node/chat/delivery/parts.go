@@ -104,7 +104,7 @@ func Build(own history.Owner, below epochs.Parts, d Deps) Parts {
 	u := &Parts{Parts: below}
 	u.buildLower(own, d)
 	u.buildRows(own, d)
-	u.buildSending(own)
+	u.buildSending(own, d)
 	u.buildReceiving(own)
 	return *u
 }
@@ -176,7 +176,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	}
 }
 
-func (u *Parts) buildSending(own history.Owner) {
+func (u *Parts) buildSending(own history.Owner, d Deps) {
 	u.Outbox = &outbox{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs, issuer: u.Issuer,
 		rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks, changes: u.Changes, rules: u.Rules, screens: u.Screens,
@@ -190,7 +190,7 @@ func (u *Parts) buildSending(own history.Owner) {
 	u.FileWaits = &FileWaits{
 		Owner: own, hist: u.Hist, people: u.People, epochs: u.Epochs, marks: u.Marks, rules: u.Rules, screens: u.Screens,
 		undelivered: u.Undelivered, files: u.Files, outbox: u.Outbox, shortages: map[chat.MessageID]chat.RemoteShortage{},
-		failed: map[chat.MessageID]bool{},
+		failed: map[chat.MessageID]bool{}, locked: d.Locked, releasing: map[chat.MessageID]bool{},
 	}
 	u.Shares = &shares{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, rooms: u.Rooms, rules: u.Rules,

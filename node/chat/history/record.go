@@ -140,6 +140,11 @@ type FileRecord struct {
 	Offers int         `cbor:"33,keyasint,omitempty"` // outgoing: how often it was offered again for a repair
 
 	Labels []FileLabel `cbor:"40,keyasint,omitempty"` // outgoing: see History.Labelled
+
+	// For a picture that is sent with a reduced copy.
+	Twin      chat.MessageID `cbor:"41,keyasint,omitzero"`  // outgoing: the other of the two messages
+	Held      bool           `cbor:"42,keyasint,omitempty"` // outgoing: a reader's request will allow it on radios
+	Requested bool           `cbor:"43,keyasint,omitempty"` // incoming: the user has requested it
 }
 
 // A SealedRecord identifies a bundle into which a message was encrypted.

@@ -110,6 +110,6 @@ func (s *Service) assembleTalk(u *Session) *talkParts {
 			base: u.base, drawers: p.Drawers, rules: p.Rules, files: p.Files, lifetimes: p.Lifetimes, pins: s.pins,
 			messages: u.messages,
 		},
-		transfers: &transfers{base: u.base, screens: p.Screens, outbox: p.Outbox, views: u.views, messages: u.messages},
+		transfers: &transfers{base: u.base, arch: p.Arch, screens: p.Screens, outbox: p.Outbox, views: u.views, messages: u.messages},
 	}
 }

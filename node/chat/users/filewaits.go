@@ -22,6 +22,9 @@ var waitCodes = map[content.WaitCause]string{
 	content.WaitDamaged: "file_damaged",
 	content.WaitLost:    "file_lost",
 	content.WaitClient:  "file_not_fetched",
+
+	content.WaitUnrequested: "file_on_request",
+	content.WaitRequested:   "file_requested",
 }
 
 // fileReason says what holds the file of a message, if that is known. The reasons for which a

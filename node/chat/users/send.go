@@ -128,6 +128,8 @@ func (sn *sender) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	a := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL, Age: d.Age}
 	if known, err := sn.mayPost(a, d.Once); err != nil {
 		return chat.Message{}, err
+	} else if d.ReducedCopy != "" && !known {
+		return sn.sendPicture(ctx, d, a, r)
 	} else if d.ContentID != "" {
 		return sn.sendShared(ctx, d, a, r)
 	} else if known {

@@ -25,7 +25,12 @@ type storedBlob struct {
 
 // record returns the file of a new row. For a shared blob, each call draws a new purge salt.
 func (b *storedBlob) record(d chat.FileDraft, filed bool) (*history.FileRecord, error) {
-	f := content.File{Name: d.Name, Type: d.MediaType, Seal: b.seal, Preview: d.Preview, Screenshot: d.Screenshot, Filed: filed}
+	return b.recordOf(content.File{Name: d.Name, Type: d.MediaType, Preview: d.Preview, Screenshot: d.Screenshot, Filed: filed})
+}
+
+// recordOf is record for a manifest that lacks only its seal.
+func (b *storedBlob) recordOf(f content.File) (*history.FileRecord, error) {
+	f.Seal = b.seal
 	if b.shared {
 		rand.Read(f.PurgeSalt[:]) // documented never to fail
 	}
@@ -39,27 +44,52 @@ var errNoBlob = errors.New("chat: the file is not stored yet")
 // withBlob calls use under the lock, with the blob of an earlier draft that had the same ContentID,
 // or nil. If use returns errNoBlob, withBlob encrypts r without the lock, and calls use again.
 func (sn *sender) withBlob(ctx context.Context, d chat.FileDraft, r io.Reader, use func(*storedBlob) error) error {
-	var fresh storedBlob
+	var labels []history.FileLabel
 	err := sn.locked(func() error {
-		if d.ContentID == "" || !sn.changes.MayShareBlob(d.To) {
-			return use(nil)
-		}
-		fresh = storedBlob{shared: true, labels: []history.FileLabel{sn.hist.ContentLabel(d.ContentID)}}
-		rows, err := sn.hist.Labelled(fresh.labels[0])
+		labels = sn.sharingLabels(d)
+		earlier, err := sn.labelledBlob(labels)
 		if err != nil {
 			return err
 		}
-		for _, row := range rows {
-			if b := sn.blobOf(row); b != nil {
-				b.labels = fresh.labels
-				return use(b)
-			}
-		}
-		return use(nil)
+		return use(earlier)
 	})
 	if !errors.Is(err, errNoBlob) {
 		return err
 	}
+	return sn.withNewBlob(ctx, d, r, labels, func(b *storedBlob) error {
+		return sn.locked(func() error { return use(b) })
+	})
+}
+
+// sharingLabels returns the label under which a draft's blob is shared, or nil if it is not.
+func (sn *sender) sharingLabels(d chat.FileDraft) []history.FileLabel {
+	if d.ContentID == "" || !sn.changes.MayShareBlob(d.To) {
+		return nil
+	}
+	return []history.FileLabel{sn.hist.ContentLabel(d.ContentID)}
+}
+
+// labelledBlob returns a usable blob with the result of sharingLabels, or nil.
+func (sn *sender) labelledBlob(labels []history.FileLabel) (*storedBlob, error) {
+	if len(labels) == 0 {
+		return nil, nil
+	}
+	rows, err := sn.hist.Labelled(labels[0])
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		if b := sn.blobOf(row); b != nil {
+			b.labels = labels
+			return b, nil
+		}
+	}
+	return nil, nil
+}
+
+// withNewBlob encrypts r, sets its schedule and calls use, all without the lock. It deletes the blob
+// afterwards unless a row has pinned it.
+func (sn *sender) withNewBlob(ctx context.Context, d chat.FileDraft, r io.Reader, labels []history.FileLabel, use func(*storedBlob) error) error {
 	d.Suite = sn.files.SuiteFor(d.To)
 	body, root, err := sn.files.WriteFile(ctx, d, r)
 	if err != nil {
@@ -67,8 +97,13 @@ func (sn *sender) withBlob(ctx context.Context, d chat.FileDraft, r io.Reader, u
 	}
 	f, err := content.ParseFile(body)
 	if err == nil {
-		fresh.seal = f.Seal
-		err = sn.locked(func() error { return use(&fresh) })
+		err = setInitialSchedule(ctx, sn.Cfg.Agent, &history.FileRecord{Root: root}, d.Rule)
+	}
+	if d.OnRequest && errors.Is(err, chat.ErrState) {
+		err = nil // the table of schedules is full, so the picture follows unasked
+	}
+	if err == nil {
+		err = use(&storedBlob{seal: f.Seal, shared: len(labels) > 0, labels: labels})
 	}
 	if !sn.pins.Pinned(root) {
 		err = errors.Join(err, sn.Cfg.Blobs.Drop(context.WithoutCancel(ctx), root))
@@ -95,9 +130,7 @@ func (sn *sender) sendShared(ctx context.Context, d chat.FileDraft, a delivery.A
 	if d.Rule != (steer.Rule{}) {
 		return m, fmt.Errorf("chat: a file with a content ID cannot have its own transfer schedule: %w", chat.ErrInvalid)
 	}
-	sum := sha256.New()
-	sum.Write([]byte(d.ContentID))
-	act, err := delivery.FileAct(d, a, sum)
+	act, err := sharedAct(d, a)
 	if err != nil {
 		return m, err
 	}
@@ -115,4 +148,11 @@ func (sn *sender) sendShared(ctx context.Context, d chat.FileDraft, a delivery.A
 		return err
 	})
 	return m, err
+}
+
+// sharedAct is delivery.FileAct for a draft with a ContentID, which stands for the file's bytes.
+func sharedAct(d chat.FileDraft, a delivery.Address) (delivery.Act, error) {
+	sum := sha256.New()
+	sum.Write([]byte(d.ContentID))
+	return delivery.FileAct(d, a, sum)
 }

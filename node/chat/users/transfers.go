@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/say"
@@ -20,13 +21,17 @@ import (
 // transfers implements chat.Transfers: it reports and changes the schedules of file transfers.
 type transfers struct {
 	base
+	arch     *epochs.Archive
 	screens  *delivery.Screens
 	outbox   *delivery.Outbox
 	views    *views
 	messages *messages
 }
 
-var errNoSchedules = errors.New("chat: the agent does not support transfer schedules")
+var (
+	errNoSchedules = errors.New("chat: the agent does not support transfer schedules")
+	errNoFile      = &chat.Plain{Text: "that message has no file", Is: chat.ErrNotFound}
+)
 
 // setInitialSchedule sets a new file's transfer schedule before any part of it can be sent.
 func setInitialSchedule(ctx context.Context, agent chat.Agent, f *history.FileRecord, r steer.Rule) error {
@@ -68,7 +73,7 @@ func (tr *transfers) withFile(ctx context.Context, id chat.MessageID, do func(co
 			return err
 		}
 		if r.File == nil {
-			return &chat.Plain{Text: "that message has no file", Is: chat.ErrNotFound}
+			return errNoFile
 		}
 		if err := do(ctx, scheduler, r); err != nil {
 			return err
@@ -90,6 +95,12 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 		}
 		if cancels(c) && sentHere(r) {
 			return tr.outbox.Recall(ctx, r)
+		}
+		if c.Way != nil && r.File.Held { // a reader's request must not override the sender's choice
+			r.File.Held = false
+			if err := tr.hist.Save(ctx, r); err != nil {
+				return err
+			}
 		}
 		file := *r.File
 		apply = func() error { return tr.reschedule(ctx, scheduler, &file, c) }

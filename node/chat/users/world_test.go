@@ -18,6 +18,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/mesh/steer"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/internal/base/paths"
@@ -194,9 +195,10 @@ type node struct {
 	packetRadio atomic.Bool
 	allOverIP   atomic.Bool
 	keyTime     atomic.Int64
-	slowestHop  atomic.Uint64    // bit/s of a radio of this node, behind which all others are
-	homes       sync.Map         // the nodes of some users, which are in contact over IP
-	waits       chat.Explanation // what Explain starts from
+	schedules   map[blob.Root]steer.Rule // nil if its agent supports none
+	slowestHop  atomic.Uint64            // bit/s of a radio of this node, behind which all others are
+	homes       sync.Map                 // the nodes of some users, which are in contact over IP
+	waits       chat.Explanation         // what Explain starts from
 	unmarked    bool
 	submitted   *[]bundle.Bundle // nil: not recorded
 	full        bool
@@ -273,7 +275,7 @@ func (n *node) up() *node {
 	})
 	n.svc = New(chat.Config{
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
-		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
+		Agent: n.agent(), Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
 		Policies: rulesOf{n}, Archive: &n.archive, ArchiveKeeper: n.keeper, ArchiveKeys: n.archiveKeys, Groups: n.groups, Emergency: testEmergency, Partners: n.partners,
 		Paths: n.paths, Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false }, AllOverIP: n.allOverIP.Load,
 		NodeOverIP: func(identity.NodeID) bool { return true },

@@ -137,6 +137,9 @@ type File struct {
 
 	Screenshot bool // by the sender's flag, or by its name
 	Filed      bool // it belongs to a list, from which TAK clients download on demand
+
+	Reduced     bool      // it is a small copy of a picture, which follows as another message
+	ReducedCopy MessageID // of a picture that this device has sent: the message with its small copy, if any
 }
 
 // A Location is a shared position.
@@ -258,6 +261,12 @@ type FileDraft struct {
 	// ContentID, if not empty, identifies the file's bytes, for instance by a hash. The user's
 	// messages with one ContentID share one encrypted blob, so only the first is read.
 	ContentID string
+
+	// ReducedCopy, if not empty, is a small JPEG of the file, which is a picture. It is sent first,
+	// as a message of its own with the draft's precedence. The picture follows as Routine.
+	ReducedCopy string
+	// OnRequest, with ReducedCopy, keeps the picture off radios until a reader requests it.
+	OnRequest bool
 }
 
 // A LocationDraft is a position to be sent.

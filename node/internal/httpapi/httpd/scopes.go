@@ -21,13 +21,14 @@ var UserScopes = Scopes{
 		"GET /v1/users", "GET /v1/roster", "GET /v1/rooms", "GET /v1/rooms/{in}", "GET /v1/policy", "GET /v1/status",
 	},
 	"send": {
-		"POST /v1/messages", "POST /v1/files", "POST /v1/photos", "POST /v1/typing",
+		"POST /v1/messages", "POST /v1/files", "POST /v1/photos", "POST /v1/typing", "GET /v1/files/path",
 		"GET /v1/uploads/{name}", "POST /v1/uploads/{name}", "DELETE /v1/uploads/{name}",
 	},
 	// These return the message that they act on, which is why send does not have them.
 	"edit": {
 		"POST /v1/messages/{id}/edit", "POST /v1/messages/{id}/react", "POST /v1/messages/{id}/acknowledge",
 		"POST /v1/messages/{id}/recall", "POST /v1/messages/{id}/retry", "DELETE /v1/messages/{id}", "POST /v1/reports/{id}/steps",
+		"POST /v1/files/{id}/request",
 	},
 	"rooms": {
 		"POST /v1/rooms", "POST /v1/rooms/join", "POST /v1/rooms/{in}/add", "POST /v1/rooms/{in}/remove",

@@ -33,6 +33,7 @@ transfer resumes where it stopped.`,
 	}
 	c.AddCommand(fileSendCmd(a), fileListCmd(a), fileGetCmd(a))
 	c.AddCommand(scheduleCmds(a)...)
+	c.AddCommand(fileRequestCmd(a))
 	return c
 }
 
@@ -300,6 +301,9 @@ func showFiles(a *cli.App, ms []wire.Message) {
 	a.TableOr("no files yet", []string{"NAME", "SIZE", "HERE", "STATE", "WITH", "SENT", "MESSAGE"}, rows)
 	for _, m := range held {
 		a.Printf("\n%s: %s\n  %s\n", cli.Clean(shownName(*m.File)), cli.Clean(m.Reason), cli.Clean(m.Hint))
+		if m.ReasonCode == "file_on_request" && !m.Outgoing {
+			a.Printf("  %s\n", a.InDir("To request it: outrider file request "+cli.Clean(m.ID)))
+		}
 	}
 }
 
@@ -307,6 +311,7 @@ func showFiles(a *cli.App, ms []wire.Message) {
 var heldStates = map[string]string{
 	"file_no_space": "waits for space", "file_over_limit": "waits for space", "file_stopped": "stopped",
 	"file_damaged": "damaged", "file_lost": "failed", "file_bad": "failed",
+	"file_on_request": "on request", "file_requested": "requested",
 }
 
 func fileGetCmd(a *cli.App) *cobra.Command {

@@ -120,6 +120,9 @@ func fileText(f wire.File) string {
 	if f.Screenshot {
 		s += ", screenshot"
 	}
+	if f.Reduced {
+		s += ", a reduced copy"
+	}
 	if !f.Complete && f.Total > 0 {
 		s += ", " + strconv.FormatUint(f.Have*100/f.Total, 10) + " % received"
 	}
@@ -159,6 +162,8 @@ func gist(m wire.Message) string {
 	case m.ReasonCode == "old_key":
 		m.ReasonCode = ""
 		return "[sent with a key that is no longer valid] " + gist(m)
+	case m.File != nil && m.ReasonCode == "file_on_request":
+		return "[file on request] " + fileText(*m.File)
 	case m.File != nil:
 		return "[file] " + fileText(*m.File)
 	case m.Location != nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"strconv"
@@ -20,6 +21,7 @@ type photoFlags struct {
 	sendFlags
 	burn       burnFlag
 	size, name string
+	onRequest  bool
 }
 
 // PhotoCmd returns "outrider photo", which sends a photo or video without its location metadata.
@@ -35,7 +37,11 @@ time and camera metadata. A small preview arrives before the file.
   --size full      full resolution
   --size original  the unchanged file, including location metadata
 
-Previews and smaller sizes need ffmpeg, except for JPEG and PNG.`,
+Previews and smaller sizes need ffmpeg, except for JPEG and PNG.
+
+On a slow path a reduced copy of a photo goes first, and the photo follows behind
+other traffic. With --on-request, a large one waits until a recipient runs
+"outrider file request", or until there is a fast path.`,
 		Example: "  outrider photo bravo bridge.jpg --size small\n  outrider photo group:Convoy ford.mov",
 		Args:    cobra.ExactArgs(2), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.send(cmd.Context(), a, args[0], args[1]) },
@@ -45,6 +51,7 @@ Previews and smaller sizes need ffmpeg, except for JPEG and PNG.`,
 	c.Flags().StringVar(&f.size, "size", "full", "small, medium, full or original")
 	c.Flags().StringVar(&f.name, "name", "", "the name the recipient sees (default: that of the file)")
 	c.Flags().BoolVar(&f.screenshot, "screenshot", false, "mark it as a screenshot, for recipients and the archive")
+	c.Flags().BoolVar(&f.onRequest, "on-request", false, "on a slow path, send the photo itself only on request")
 	return c
 }
 
@@ -86,6 +93,9 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	if f.screenshot {
 		q.Set("screenshot", "1")
 	}
+	if f.onRequest {
+		q.Set("on_request", "1")
+	}
 	if ttl > 0 {
 		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
 	}
@@ -112,9 +122,46 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	cutText(a, sent.Message, f.sendFlags)
 	radioNotice(ctx, a, sent.Message.ID)
 	a.Printf("%s, %s\n", cli.Clean(made.Name), cli.BytesText(made.Size()))
+	reducedNotice(ctx, a, sent.Message)
 	for _, note := range sent.Notes {
 		a.Printf("%s\n", note)
 	}
 	a.KeyNotes(ctx, c, func(p wire.User) bool { return p.ID == sent.Message.To.ID })
 	return a.WriteErr
+}
+
+// reducedNotice tells the sender of a photo if a reduced copy goes first.
+func reducedNotice(ctx context.Context, a *cli.App, m wire.Message) {
+	if m.File == nil || m.File.ReducedCopy == "" {
+		return
+	}
+	follows := "behind other traffic"
+	if m.ReasonCode == "file_on_request" {
+		follows = "on request, or once there is a fast path"
+	}
+	a.Printf("the path is slow, so a reduced copy goes first: %s\nthe photo follows %s\n", cli.Clean(m.File.ReducedCopy), follows)
+	radioNotice(ctx, a, m.File.ReducedCopy)
+}
+
+// fileRequestCmd returns "outrider file request".
+func fileRequestCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "request MESSAGE", Short: "Ask for a picture that is sent on request",
+		Long: `Request asks for the full picture after its reduced copy has crossed a slow path.
+"outrider file list" shows such a picture as "on request". It is sent when the
+request arrives and its sender is logged in.`,
+		Example:     "  outrider file request k3v7x2ma5qhd6yw2nfzj4tbe4u",
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := messageID(cmd.Context(), a, args[0])
+			if err != nil {
+				return err
+			}
+			var m wire.Message
+			return a.Do(cmd.Context(), http.MethodPost, "/v1/files/"+id+"/request", nil, &m, func() {
+				a.Printf("%s  %s\n", id, cli.Clean(cmp.Or(m.Reason, "the picture is here")))
+			})
+		},
+	}
 }

@@ -91,15 +91,15 @@ export function addText(to, text, options, back, recalls) {
 /**
  * Queues a file and returns the entry's ID. If `held` gives a reason, the entry waits until the
  * user releases it. `replaces` is the ID of another entry, which is removed once this file has been
- * copied to the shelf.
+ * copied to the shelf. With `photo`, the node sends a reduced copy first if the path is slow.
  * @param {string} to
  * @param {File} file
- * @param {{options: object, held?: string, hidden?: boolean, replaces?: string, caption?: Entry['caption']}} how
+ * @param {{options: object, held?: string, hidden?: boolean, replaces?: string, caption?: Entry['caption'], photo?: boolean}} how
  */
-export function addFile(to, file, { options, held, hidden, replaces, caption }) {
+export function addFile(to, file, { options, held, hidden, replaces, caption, photo }) {
   const id = api.newKey();
   local(id).hidden = hidden;
-  shelf.change([[id, { kind: 'file', to, at: nextTimestamp(), name: addressed(to, file.name), size: file.size, type: file.type, modified: file.lastModified, options, held, caption }]]);
+  shelf.change([[id, { kind: 'file', to, at: nextTimestamp(), name: addressed(to, file.name), size: file.size, type: file.type, modified: file.lastModified, options, held, caption, photo }]]);
   const copied = files.take(id, file);
   if (replaces) {
     local(replaces).hidden = true;

@@ -29,7 +29,7 @@ const pathOf = (/** @type {string} */ id, /** @type {Entry} */ e) => `/uploads/$
  * @param {Run} run
  */
 export async function upload(id, e, run) {
-  const sendPath = () => `/files${api.query({ in: e.to, name: e.name, age_s: ageOf(e), ...e.options })}`;
+  const sendPath = () => `/files${api.query({ in: e.to, name: e.name, age_s: ageOf(e), photo: e.photo ? 1 : undefined, ...e.options })}`;
   const headers = { 'Idempotency-Key': id, 'Content-Type': /^[\w.+-]+\/[\w.+-]+$/.test(e.type) ? e.type : 'application/octet-stream' };
   const responseTimeout = STALL_MS + e.size / ENCRYPTED_BYTES_PER_MS;
   for (let retries = 0; isLarge(e); retries++) {

@@ -153,6 +153,9 @@ export const message = (m) => call('GET', `/messages/${id(m)}`);
 export const why = (m) => call('GET', `/messages/${id(m)}/why`);
 export const retry = (m) => call('POST', `/messages/${id(m)}/retry`);
 export const recall = (m) => call('POST', `/messages/${id(m)}/recall`);
+export const requestFile = (m) => call('POST', `/files/${id(m)}/request`);
+/** The rate in bit/s of the slowest radio on the way to a conversation, or 0 if none is known. */
+export const pathRate = (/** @type {string} */ to) => call('GET', `/files/path${query({ in: to })}`, { quiet: true }).then((path) => Number(path.rate_bps) || 0, () => 0);
 export const dismiss = (m) => call('POST', `/messages/${id(m)}/dismiss`);
 export const read = (m) => call('POST', `/messages/${id(m)}/read`);
 export const send = (draft, once) => call('POST', '/messages', { body: draft, once });

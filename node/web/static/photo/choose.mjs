@@ -16,8 +16,8 @@ const MAX_DECODED_BYTES = 64 << 20; // larger photos are not opened
 const SIZES = /** @type {const} */ (['small', 'medium', 'full']);
 
 /**
- * Assumed link speeds in kb/s. The node knows only a link's class, not its speed, so these are the
- * low end of each class.
+ * Assumed link speeds in kb/s, for a path whose rate the node does not know: the low end of each
+ * class of link.
  */
 const RATES = { radio: 9.6, wifi: 200, lan: 10000 };
 
@@ -25,10 +25,18 @@ const RATES = { radio: 9.6, wifi: 200, lan: 10000 };
 
 export const isPhoto = (/** @type {File} */ file) => /^image\/(?!svg)/.test(file.type) || /\.(jpe?g|png|webp|hei[cf]|avif|dng)$/i.test(file.name);
 
-/** Returns the class of the slowest link that is up, or '' if none is. */
-async function slowestLink() {
-  const links = await api.links().catch(() => []);
-  return /** @type {(keyof typeof RATES)[]} */ (Object.keys(RATES)).find((c) => links.some((/** @type {any} */ l) => l.up && l.class === c)) ?? '';
+/** @typedef {{basis: string, rate: number}} Estimate the rate in kb/s, and what it is taken from: the path, or a class of link */
+
+/**
+ * Returns the rate of the path to a conversation, or else that of the slowest link that is up.
+ * @param {string} to
+ * @returns {Promise<Estimate | null>}
+ */
+async function estimateRate(to) {
+  const [bps, links] = await Promise.all([api.pathRate(to), api.links().catch(() => [])]);
+  if (bps) return { basis: 'path', rate: Math.round(bps / 100) / 10 };
+  const slowest = Object.entries(RATES).find(([c]) => links.some((/** @type {any} */ l) => l.up && l.class === c));
+  return slowest ? { basis: slowest[0], rate: slowest[1] } : null;
 }
 
 /**
@@ -46,7 +54,7 @@ export async function choose(ids) {
     unanswered.forEach((id) => outbox.hide(id, false));
   } });
   replace(sheet.body, h('p', { class: 'empty', role: 'status' }, t('photo.preparing')));
-  const link = slowestLink();
+  const estimate = estimateRate(entries.get(ids[0])?.to ?? '');
   /** @type {Map<string, Forms>} */
   const photos = new Map();
   for (const id of ids) {
@@ -69,9 +77,9 @@ export async function choose(ids) {
     return h('img', { src: urls.at(-1), alt: name });
   }));
   const last = [...photos.keys()].at(-1) ?? '';
-  replace(sheet.body, strip, captionField(entries.get(last)?.to ?? ''), sizeChooser(all, link, () => finish((id) => outbox.remove(id)), (size) => finish((id, forms) => {
+  replace(sheet.body, strip, captionField(entries.get(last)?.to ?? ''), sizeChooser(all, estimate, () => finish((id) => outbox.remove(id)), (size) => finish((id, forms) => {
     const e = entries.get(id);
-    if (e) outbox.addFile(e.to, /** @type {File} */ (forms[size]), { options: e.options, replaces: id, caption: id === last ? takeCaption(e.to) : undefined });
+    if (e) outbox.addFile(e.to, /** @type {File} */ (forms[size]), { options: e.options, replaces: id, photo: true, caption: id === last ? takeCaption(e.to) : undefined });
   })));
   sheet.body.querySelector('#photo-send:enabled')?.focus();
 }
@@ -86,11 +94,11 @@ async function loadForms(/** @type {string} */ id) {
 
 /**
  * @param {Forms[]} all
- * @param {Promise<keyof typeof RATES | ''>} linkClass the slowest link's class; the dialog does not wait for it, because the node may be unreachable
+ * @param {Promise<Estimate | null>} estimate the dialog does not wait for it, because the node may be unreachable
  * @param {() => void} discard
  * @param {(size: typeof SIZES[number] | 'original') => void} send
  */
-function sizeChooser(all, linkClass, discard, send) {
+function sizeChooser(all, estimate, discard, send) {
   let rate = RATES.radio;
   const available = (/** @type {typeof SIZES[number]} */ size) => all.every((f) => f[size]);
   const cost = (/** @type {typeof SIZES[number] | 'original'} */ size) => {
@@ -118,11 +126,11 @@ function sizeChooser(all, linkClass, discard, send) {
   const linkNote = h('p', { class: 'quiet' }, t('photo.link.none', { rate }));
   keepOriginal.addEventListener('change', paint);
   paint();
-  linkClass.then((link) => {
-    if (!link) return;
+  estimate.then((known) => {
+    if (!known) return;
     const focused = sizeOptions.contains(document.activeElement);
-    rate = RATES[link];
-    replace(linkNote, t(`photo.link.${link}`, { rate }));
+    rate = known.rate;
+    replace(linkNote, t(`photo.link.${known.basis}`, { rate }));
     paint();
     if (focused) sizeOptions.querySelector(':checked')?.focus();
   });

@@ -8,7 +8,7 @@ import { clock, day, fullTime, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { reportCard, stepLine } from '../report/card.mjs';
 import { linkGrids, positionCard } from '../place/card.mjs';
-import { ageNote, button, bytes, conferenceRows, details, expiryChip, fileHeld, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
+import { ageNote, button, bytes, conferenceRows, details, errorText, expiryChip, fileHeld, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { compareKey } from './person.mjs';
 import { slots } from './slots.mjs';
@@ -59,9 +59,11 @@ function lastLine(m) {
 
 /** The content, taken from the bubble that this one replaces if it is the same: a voice note plays on, a selection stays. */
 function kept(m) {
-  const is = JSON.stringify([m.type, m.text, m.file, m.location, m.call, m.withheld, m.state === 'recalled', m.reason_code === 'expired_unread', extras(m)]);
+  const is = JSON.stringify([m.type, m.text, m.file, m.location, m.call, m.withheld, m.state === 'recalled', m.reason_code === 'expired_unread', requestState(m), extras(m)]);
   const old = document.querySelector(`#messages > [data-id="${CSS.escape(m.id)}"] .content`);
-  return old?.is === is ? old : Object.assign(h('div', { class: 'content' }, content(m), m.file?.screenshot ? h('p', { class: 'quiet' }, t('file.screenshot')) : null), { is });
+  if (old?.is === is) return old;
+  const marks = ['screenshot', 'reduced'].filter((mark) => m.file?.[mark]).map((mark) => h('p', { class: 'quiet' }, t(`file.${mark}`)));
+  return Object.assign(h('div', { class: 'content' }, content(m), marks), { is });
 }
 
 function content(m) {
@@ -99,7 +101,19 @@ function fileContent(m) {
   const shown = text.label(f.name, 120);
   return h('div', { class: 'file' },
     h('div', { class: 'file-head' }, icon('files', 'file-icon'), h('div', h('bdi', { class: 'file-name' }, shown), h('span', { class: 'file-size' }, bytes(Number(f.size))))),
-    f.complete ? fileActions(m, shown) : fileProgress(f, shown));
+    f.complete ? fileActions(m, shown) : null,
+    f.complete || (requestState(m) && !f.have) ? null : fileProgress(f, shown),
+    requestState(m) ? fileRequest(m) : null);
+}
+
+/** The reason code of a picture that waits for a request or for the answer to one, or else ''. */
+const requestState = (m) => (['file_on_request', 'file_requested'].includes(m.reason_code) ? m.reason_code : '');
+
+function fileRequest(m) {
+  const words = h('p', { class: 'quiet', role: 'status' }, h('bdi', reasonText(m)));
+  if (isOwn(m) || m.reason_code !== 'file_on_request') return words;
+  const request = () => api.requestFile(m.id).catch((cause) => replace(words, errorText(cause))); // an event redraws the message
+  return [words, h('div', { class: 'file-actions' }, button(t('file.request'), request, { iconName: 'download', 'data-focus': 'request' }))];
 }
 
 function fileProgress(f, shown) {

@@ -6,6 +6,21 @@
 
 export const MOST_SECONDS = 300;
 
+const USUAL_BPS = 12000; // 10 s are about 15 kB
+
+/** The bit rates of Opus on paths below a rate. 6 kb/s is its lowest, and still intelligible. */
+const SLOW_PATHS = [{ below: 32_000, bps: 6000 }, { below: 200_000, bps: 8000 }];
+
+/**
+ * Returns the bit rate at which to record a voice note.
+ * @param {string} format the recorder's MIME type; only Opus works at lower rates
+ * @param {number} pathBps the rate of the path to its readers, or 0 if it is fast or unknown
+ */
+export function bitRateFor(format, pathBps) {
+  if (!pathBps || !format.includes('opus')) return USUAL_BPS;
+  return SLOW_PATHS.find((path) => pathBps < path.below)?.bps ?? USUAL_BPS;
+}
+
 /** @type {Record<string, string>} */
 const EXTENSIONS = { 'audio/webm': 'webm', 'audio/ogg': 'ogg', 'audio/mp4': 'm4a' };
 

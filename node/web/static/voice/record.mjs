@@ -1,6 +1,7 @@
 // @ts-check
 // Records a voice note: one press starts, and another sends. The recording is stored every few
 // seconds, so an interrupted one remains in the chat as an unsent message.
+import { pathRate } from '../lib/api.mjs';
 import { recordAudio } from '../lib/audiosession.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -10,10 +11,10 @@ import { takeOptions } from '../model.mjs';
 import { announce } from '../ui/parts.mjs';
 import { glyph } from '../keep/looks.mjs';
 import * as outbox from '../keep/outbox.mjs';
-import { minutes, MOST_SECONDS, noteOf } from './note.mjs';
+import { bitRateFor, minutes, MOST_SECONDS, noteOf } from './note.mjs';
 import { stopPlaying } from './play.mjs';
 
-const BITS_PER_SECOND = 12000; // speech in Opus; 10 s are about 15 kB
+const PATH_WAIT_MS = 200; // the node may be unreachable, and the user is about to speak
 const FORMATS = ['audio/webm;codecs=opus', 'audio/ogg;codecs=opus', 'audio/mp4']; // the last for a Safari without Opus
 const SLICE_MS = 500;
 // The record and send buttons replace each other, and a gloved press may register twice.
@@ -71,10 +72,12 @@ async function begin(composer, recordButton) {
     return;
   }
   stopPlaying();
+  const pathBps = Promise.race([pathRate(composer.to), new Promise((resolve) => { setTimeout(resolve, PATH_WAIT_MS, 0); })]);
   const stream = await recordAudio({ channelCount: 1, noiseSuppression: true, autoGainControl: true });
   const releaseMicrophone = () => stream.getTracks().forEach((track) => track.stop());
+  const audioBitsPerSecond = bitRateFor(format, await pathBps);
   try {
-    if (composer.el.checkVisibility?.() ?? composer.el.isConnected) record(composer, recordButton, new MediaRecorder(stream, { mimeType: format, audioBitsPerSecond: BITS_PER_SECOND }), format, releaseMicrophone);
+    if (composer.el.checkVisibility?.() ?? composer.el.isConnected) record(composer, recordButton, new MediaRecorder(stream, { mimeType: format, audioBitsPerSecond }), format, releaseMicrophone);
   } finally {
     if (!finish) releaseMicrophone();
   }

@@ -53,6 +53,7 @@ export default {
   'photo.link.radio': 'Times are for this node’s radio link, taken as {rate} kb/s.',
   'photo.link.wifi': 'Times are for this node’s mesh link, taken as {rate} kb/s.',
   'photo.link.lan': 'Times are for this node’s fast link, taken as {rate} kb/s.',
+  'photo.link.path': 'Times are for the slowest radio on the way, of {rate} kb/s. If a photo takes long, a reduced copy goes first.',
   'photo.link.none': 'No link is known now. Times are for a radio of {rate} kb/s.',
   'photo.cleaned': 'Location, time and camera data are removed.',
   'photo.cleaned_place': 'The file says where it was taken. Location, time and camera data are removed.',

@@ -1,0 +1,54 @@
+package tak
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"outrider/atak"
+	"outrider/atak/datapkg"
+	"outrider/node/chat"
+	"outrider/node/internal/messaging/pictures"
+)
+
+// pictureRequest is the chat text with which a TAK user requests the newest full picture of that chat.
+const pictureRequest = "#full"
+
+// sendQuickPic sends a photo with its marker. On a slow path it returns the message of the reduced
+// copy, whose delivery the device is told: the picture itself may never be requested.
+func (u *account) sendQuickPic(ctx context.Context, d chat.FileDraft, onRequest bool, r io.Reader) (atak.MessageID, error) {
+	plan := pictures.For(u.session.Talk().Transfers(), d, onRequest)
+	plan.Trailer = func(picture *io.SectionReader, held bool) []byte {
+		remark := "Reduced picture. The full one follows."
+		if held {
+			remark = "Reduced picture. For the full one, write " + pictureRequest + " in the chat that it came from."
+		}
+		return datapkg.RemarkedTrailer(picture, picture.Size(), remark)
+	}
+	m, err := plan.Send(ctx, u.session.SendFile, d, r)
+	if m.File != nil && !m.File.ReducedCopy.IsZero() {
+		m.ID = m.File.ReducedCopy
+	}
+	return atak.MessageID(m.ID.String()), u.failed(err)
+}
+
+func isPictureRequest(text string) bool {
+	return strings.EqualFold(strings.TrimSpace(text), pictureRequest)
+}
+
+// requestPicture requests the newest picture before a text that waits for a request. If there is
+// none, or that fails, the other members still see the text.
+func (u *account) requestPicture(ctx context.Context, text chat.Message) {
+	transfers, ok := u.session.Talk().Transfers().(pictures.Transfers)
+	page, err := u.session.Messages(ctx, text.Conversation, text.ID, chat.MaxPage)
+	if !ok || err != nil {
+		return
+	}
+	for _, m := range slices.Backward(page) {
+		if !m.Out && m.Reason.Code == "file_on_request" {
+			_, _ = transfers.Request(ctx, m.ID)
+			return
+		}
+	}
+}
