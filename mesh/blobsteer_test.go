@@ -152,10 +152,19 @@ func TestRadioNeighboursKeepNoCourierFromAFile(t *testing.T) {
 	a := r.node(1, nil)
 	data, d, _ := giveBlob(t, a, 1<<20)
 	a.steer(d, steer.Change{Way: new(steer.NotOverRadio)})
+	invitations := 0
 	for i := range 2 {
-		r.connect(a, r.node(byte(2+i), nil), cla.Radio)
+		r.connectWatching(a, r.node(byte(2+i), nil), cla.Radio, func(kind string) bool {
+			if kind == "CARRY" {
+				invitations++
+			}
+			return true
+		})
 	}
 	r.advance(time.Minute)
+	if invitations > 0 {
+		t.Errorf("%d invitations crossed the radios, want none", invitations)
+	}
 	courier := r.node(8, nil)
 	r.connect(a, courier, cla.LAN)
 	r.advance(time.Minute)
