@@ -129,21 +129,40 @@ func TestNotOverRadio(t *testing.T) {
 
 // The sender lifts its restriction while the relay is away, or keeps it.
 func TestRelayFollowsTheSendersWayAfterAnAbsence(t *testing.T) {
-	for _, way := range []steer.Way{steer.AnyWay, steer.NotOverRadio} {
-		r := newRig(t)
-		n := readers(r, 3)
-		a, near, far := n[0], n[1], n[2]
-		data, d, _ := giveBlob(t, a, 100_000)
-		a.steer(d, steer.Change{Way: new(steer.NotOverRadio)})
-		r.connect(a, near, cla.LAN)()
-		r.connect(near, far, cla.Radio)
-		a.steer(d, steer.Change{Way: &way})
-		r.advance(time.Minute)
-		r.connect(a, near, cla.LAN)
-		r.advance(time.Minute)
-		if got, want := far.hasBlob(d, data), way == steer.AnyWay; got != want {
-			t.Errorf("sender's way %v: crossed the radio = %t, want %t", way, got, want)
-		}
+	for _, c := range []struct {
+		name            string
+		way             steer.Way
+		earlier, second bool // the relay does not ask; another relay lies between the two
+	}{
+		{"kept", steer.NotOverRadio, false, false},
+		{"lifted", steer.AnyWay, false, false},
+		{"earlier release", steer.AnyWay, true, false},
+		{"second relay, kept", steer.NotOverRadio, false, true},
+		{"second relay", steer.AnyWay, false, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRig(t)
+			n := readers(r, 4)
+			a, source, relay, far := n[0], n[0], n[2], n[3]
+			data, d, _ := giveBlob(t, a, 100_000)
+			a.steer(d, steer.Change{Way: new(steer.NotOverRadio)})
+			if c.second {
+				source = n[1]
+				r.connect(a, source, cla.LAN)
+				r.advance(time.Minute)
+			}
+			cut := r.connect(source, relay, cla.LAN)
+			r.advance(time.Minute)
+			cut()
+			r.connect(relay, far, cla.Radio)
+			a.steer(d, steer.Change{Way: &c.way})
+			r.advance(time.Minute)
+			r.connectWatching(relay, source, cla.LAN, func(kind string) bool { return !c.earlier || kind != "BLOBASK" })
+			r.advance(time.Minute)
+			if got, want := far.hasBlob(d, data), c.way == steer.AnyWay; got != want {
+				t.Errorf("crossed the radio = %t, want %t", got, want)
+			}
+		})
 	}
 }
 

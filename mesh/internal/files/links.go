@@ -85,6 +85,7 @@ func (fs *Table) LinkReady(l *link.Link) {
 	if len(f.Roots) > 0 {
 		l.Send(f)
 	}
+	fs.stateOwnSchedules(l)
 	fs.askSpare(l, fs.order...)
 }
 

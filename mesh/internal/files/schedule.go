@@ -167,6 +167,25 @@ func (fs *Table) sendSchedule(l *link.Link, st *file) {
 	}
 }
 
+// stateOwnSchedules tells a new neighbour on a cable the schedules of this node's files, even those that
+// allow everything. It may have inherited a restriction that was lifted since, and earlier releases do not ask.
+func (fs *Table) stateOwnSchedules(l *link.Link) {
+	if fs.medium(l) != steer.Cable || fs.links.IsCore(l.Peer.Index) || !l.Supports(frame.FeatureSwarm) {
+		return
+	}
+	for _, st := range fs.order {
+		if !st.own || len(st.refs) == 0 {
+			continue
+		}
+		root := st.desc.Root
+		fs.on(l).knows[root] = true // so that it hears of later changes
+		fs.sendSchedule(l, st)
+		if fs.on(l).ourSchedule[root] == (frame.Schedule{}) {
+			l.Send(frame.BlobRule{Root: root})
+		}
+	}
+}
+
 func (fs *Table) receivedRule(l *link.Link, f frame.BlobRule, obs Observer) {
 	st := fs.byRoot[f.Root]
 	if st == nil {
