@@ -94,11 +94,27 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	}
 }
 
+// noteFileUndelivered prepares a sent row for the loss of its file. Without the file, a device that had only
+// the announcement would count as having the message.
+func noteFileUndelivered(r *history.Record) {
+	for i, d := range r.Devices {
+		if !r.CompleteOn(d) {
+			r.Devices[i].Got, r.Devices[i].Read = false, false
+		}
+	}
+	if r.File.Held {
+		r.Aside = chat.StateExpired // nobody has requested it, so it is no failure
+	}
+}
+
 // noteExpired erases the content of an expired row. It keeps the row as a placeholder for the
 // duration history.ExpiredNote.
 func (lt *Lifetimes) noteExpired(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	r.BurnEnds = 0
+	if r.File != nil && r.WrittenHere() && !r.AllGot() {
+		noteFileUndelivered(r)
+	}
 	lt.eraseContent(t, r, chat.StateExpired)
 	ends := lt.Elapsed() + int64(history.ExpiredNote/time.Second)
 	r.Note, r.Ends = r.Note+ends-r.Ends, ends
