@@ -224,6 +224,7 @@ type File struct {
 	Attachment bool   // it is the saved file of such an entry, and in no chat
 	ContentID  string // for sending: files with one ContentID share one encrypted copy
 	QuickPic   bool   // for sending: it is a photo with its marker appended
+	Reduced    bool   // it is a small copy of a picture, which is another message
 
 	// For an outgoing file: the name of a recipient whose device has failed to download it, and
 	// whether a client of every recipient has it.

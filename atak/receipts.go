@@ -112,7 +112,7 @@ func (rt *receiptTracker) progress(m Message) {
 	clients := rt.clients.all()
 	rt.states.change(m.ID, func(old Message, _ bool) (Message, bool) {
 		now := Message{ID: m.ID, Out: true, Delivered: old.Delivered || m.Delivered || m.Read, Read: old.Read || m.Read, Failed: m.Failed}
-		now.File = File{NotFetchedBy: m.File.NotFetchedBy, Fetched: m.File.Fetched}
+		now.File = File{NotFetchedBy: m.File.NotFetchedBy, Fetched: m.File.Fetched, Reduced: m.File.Reduced}
 		for _, c := range clients {
 			c.mail.inbox.put(now)
 		}
@@ -170,7 +170,10 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 		if s.ID != "" {
 			add("delivered", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, ""))
 		}
-		if has(key("waits")) {
+		if m.File.Reduced {
+			say("reduced", file+" has reached "+to+" as a reduced copy, because the radio is slow. "+
+				"The full picture follows on request or when there is time; the web app shows how far it is.")
+		} else if has(key("waits")) {
 			say("arrived", file+" has reached "+to+".")
 		}
 	case s.File && m.Failed != "":

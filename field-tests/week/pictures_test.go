@@ -39,6 +39,7 @@ func TestPictures(t *testing.T) {
 		"9.6k":    {9600, 100 * time.Millisecond, false, time.Minute, (*pictureUnit).playFastContact},
 		"64k":     {64_000, 0, false, 10 * time.Second, (*pictureUnit).playRequest},
 		"bridged": {64_000, 0, true, 10 * time.Second, (*pictureUnit).playRequest},
+		"faster":  {64_000, 0, false, 10 * time.Second, (*pictureUnit).playFasterRadio},
 	}
 	row, ok := rows[os.Getenv("PICTURES_ROW")]
 	if !ok {
@@ -290,6 +291,14 @@ func (u *pictureUnit) quickPic() *takclient.Client {
 		u.t.Errorf("marker = %s, want the sender's, with a remark on how to get the full picture", remarked)
 	}
 
+	ctx, cancel := context.WithTimeout(u.t.Context(), 5*time.Minute)
+	defer cancel()
+	_, err = sender.Wait(ctx, "the notice of the reduction", func(e takclient.Received) bool {
+		remarks := e.Find("remarks")
+		return remarks != nil && strings.Contains(remarks.Text, "as a reduced copy")
+	})
+	u.must(err)
+
 	time.Sleep(2 * time.Minute)
 	air := u.NetAirtime(0)
 	time.Sleep(10 * time.Minute)
@@ -349,4 +358,11 @@ func (u *pictureUnit) playFastContact() {
 	u.setInRange(func(int, int) bool { return false })
 	time.Sleep(5 * time.Minute)
 	u.postPhotos()
+}
+
+// playFasterRadio raises the channel's rate. It stays a radio, so the reader's node has to request the picture.
+func (u *pictureUnit) playFasterRadio() {
+	reader := u.quickPic()
+	u.channels[0].Tune(exercise.Radio{Bps: 1_000_000}, func(int, int) bool { return true })
+	u.wantFull(reader, time.Hour)
 }

@@ -50,7 +50,7 @@ func (f fileRoutes) add(m *router) {
 			"`screenshot=1` sets `file.screenshot` for recipients and the archive. `way` and `hours` set the transfer " +
 			"schedule. With `upload` and `size` and no body, it sends a resumable upload; while bytes of that are missing, " +
 			"the response is `409 wrong_offset`.\n\n" +
-			"`photo=1` sends an image unchanged, but on a slow path as `POST /v1/photos` does with `on_request=1`. It has " +
+			"`photo=1` sends a JPEG or PNG unchanged, but on a slow path as `POST /v1/photos` does with `on_request=1`. It has " +
 			"no effect together with a transfer schedule.",
 	})
 	m.Handle("GET /v1/files/{id}", httpd.Users, f.get, httpd.PerItem("files"), httpd.PerItem("max-file")).Describe(httpd.Doc{

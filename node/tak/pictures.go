@@ -16,9 +16,10 @@ import (
 const pictureRequest = "#full"
 
 // sendQuickPic sends a photo with its marker. On a slow path it returns the message of the reduced
-// copy, whose delivery the device is told: the picture itself may never be requested.
+// copy, whose delivery the device is told as such: the picture itself may never be requested.
 func (u *account) sendQuickPic(ctx context.Context, d chat.FileDraft, onRequest bool, r io.Reader) (atak.MessageID, error) {
 	plan := pictures.For(u.session.Talk().Transfers(), d, onRequest)
+	plan.Recent = &u.recentCopy
 	plan.Trailer = func(picture *io.SectionReader, held bool) []byte {
 		remark := "Reduced picture. The full one follows."
 		if held {
@@ -37,8 +38,8 @@ func isPictureRequest(text string) bool {
 	return strings.EqualFold(strings.TrimSpace(text), pictureRequest)
 }
 
-// requestPicture requests the newest picture before a text that waits for a request. If there is
-// none, or that fails, the other members still see the text.
+// requestPicture requests the newest picture before a text that was sent on request. A repeated text
+// therefore requests no other. If there is none, or that fails, the other members still see the text.
 func (u *account) requestPicture(ctx context.Context, text chat.Message) {
 	transfers, ok := u.session.Talk().Transfers().(pictures.Transfers)
 	page, err := u.session.Messages(ctx, text.Conversation, text.ID, chat.MaxPage)
@@ -46,7 +47,7 @@ func (u *account) requestPicture(ctx context.Context, text chat.Message) {
 		return
 	}
 	for _, m := range slices.Backward(page) {
-		if !m.Out && m.Reason.Code == "file_on_request" {
+		if !m.Out && m.File != nil && m.File.OnRequest {
 			_, _ = transfers.Request(ctx, m.ID)
 			return
 		}

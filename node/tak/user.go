@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/folder"
+	"outrider/node/internal/messaging/pictures"
 )
 
 // An account implements atak.User for one unlocked user.
@@ -24,6 +25,8 @@ type account struct {
 	session   *users.Session
 	spoolKeys [][32]byte // keys of the bridge's encrypted file store; the current key is last
 	once      sync.Once
+
+	recentCopy pictures.Recent
 }
 
 var _ atak.User = (*account)(nil)

@@ -2,7 +2,9 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/envelope/content"
@@ -14,6 +16,16 @@ import (
 // A picture that is sent on request has the schedule steer.NotOverRadio, so it takes any fast path
 // by itself. A reader's request is a file report, which is repeated until the file is there. It
 // makes the sender lift the schedule, for all readers.
+
+// The schedule does not tell a fast radio from a slow one. So a reader's node requests the picture by
+// itself if it does not come although the path is fast enough.
+const (
+	// shortTransfer is the airtime up to which it does. That is half of what makes a sender hold a
+	// picture, because the two ends measure the rate separately.
+	shortTransfer = 30 * time.Second
+	// stillFor is how long no part must have arrived. It is also the time between two looks at the path.
+	stillFor = 15 * time.Second
+)
 
 func isOnRequest(f *history.FileRecord) bool {
 	manifest, _ := content.ParseFile(f.Body) // it parsed when it was stored
@@ -61,6 +73,39 @@ func (fw *FileWaits) Request(ctx context.Context, r *history.Record) error {
 	return nil
 }
 
+// requestIfFast requests a received picture that stands still on a fast path. It reports whether the
+// picture waits for a request.
+func (fw *FileWaits) requestIfFast(ctx context.Context, r *history.Record, rv *review) (waits bool, err error) {
+	if fw.requestState(r) != content.WaitUnrequested {
+		return false, nil
+	}
+	now := fw.Cfg.Clock.Elapsed()
+	have, _, _ := fw.Cfg.Blobs.Progress(r.File.Root) // without a blob there is no progress
+	if rv.moved == 0 || int(have) != rv.have {
+		rv.moved, rv.have = now, int(have)
+	}
+	turn := stillFor * time.Duration(fw.Device[0]) / 256 // the first request serves all readers
+	rv.due = now + stillFor + turn
+	manifest, _ := content.ParseFile(r.File.Body) // it parsed when it was stored
+	author := r.By()
+	if r.Synced {
+		author = fw.User
+	}
+	path := fw.Cfg.PathToUsers(author)
+	fast := path.Known && !path.Packet && path.Airtime(manifest.Seal.Blob.Length) <= shortTransfer
+	if !fast {
+		rv.moved = now // a new contact gets the time to bring the file
+	}
+	if now-rv.moved < stillFor {
+		return true, nil
+	}
+	err = fw.Request(ctx, r)
+	if errors.Is(err, chat.ErrState) {
+		return false, nil
+	}
+	return true, err
+}
+
 // releaseIfRequested lifts the schedule of a held file that a reader has requested, and reports
 // whether that is in progress. The row changes only afterwards, so that a crash loses no request.
 func (fw *FileWaits) releaseIfRequested(r *history.Record) bool {
@@ -78,7 +123,7 @@ func (fw *FileWaits) releaseIfRequested(r *history.Record) bool {
 		fw.locked(func() {
 			delete(fw.releasing, id)
 			if err == nil {
-				err = fw.noteReleased(ctx, id, root)
+				err = fw.EndHold(ctx, root)
 			}
 			if err != nil && !history.Quiet(err) {
 				fw.Cfg.Log.Warn("chat: a requested picture is delayed", "err", err) // the next review tries again
@@ -88,15 +133,17 @@ func (fw *FileWaits) releaseIfRequested(r *history.Record) bool {
 	return true
 }
 
-func (fw *FileWaits) noteReleased(ctx context.Context, id chat.MessageID, root blob.Root) error {
-	r, err := fw.hist.Get(id)
-	if err != nil || r.File == nil || r.File.Root != root { // a converted file has its own schedule
-		return err
+// EndHold records that requests no longer decide about a blob's schedule, in all rows that share it.
+func (fw *FileWaits) EndHold(ctx context.Context, root blob.Root) error {
+	for _, r := range fw.files.rowsOf(root) {
+		if !r.File.Held {
+			continue
+		}
+		r.File.Held = false
+		if err := fw.hist.Save(ctx, r); err != nil {
+			return err
+		}
+		fw.screens.Changed(r)
 	}
-	r.File.Held = false
-	if err := fw.hist.Save(ctx, r); err != nil {
-		return err
-	}
-	fw.screens.Changed(r)
 	return nil
 }

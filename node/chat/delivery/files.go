@@ -53,7 +53,7 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	if seal.Blob.Root = desc.Root; desc != seal.Blob {
 		err = errors.New("the store has another length")
 	} else {
-		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal, Preview: d.Preview, Screenshot: d.Screenshot}.Encode()
+		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal, Preview: d.Preview, Screenshot: d.Screenshot, Reduced: d.Reduced}.Encode()
 	}
 	if err != nil {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, fs.Cfg.Blobs.Drop(ctx, desc.Root)))
@@ -309,6 +309,7 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	v.Screenshot = f.Screenshot || screenshotName.MatchString(f.Name)
 	v.Filed = f.Filed
 	v.Reduced = f.Reduced
+	v.OnRequest = f.OnRequest
 	if !f.Reduced {
 		v.ReducedCopy = r.File.Twin
 	}

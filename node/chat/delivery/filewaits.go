@@ -53,6 +53,10 @@ type review struct {
 	due      time.Duration
 	earliest time.Duration // of the next report
 	giveUp   time.Duration // when a damaged own file fails; 0 while it is whole or being repaired
+
+	// Of a received file that waits for a request.
+	have  int           // chunks at the last look
+	moved time.Duration // since when it could have made progress
 }
 
 // Changed has a file reviewed soon, because it may have begun or ceased to wait.
@@ -226,13 +230,19 @@ func (fw *FileWaits) review(ctx context.Context, id chat.MessageID, rv *review) 
 	}
 	o := fw.obstacle(r)
 	if !r.WrittenHere() {
+		var unrequested bool
+		if o.Here.Cause == content.WaitNone {
+			if unrequested, err = fw.requestIfFast(ctx, r, rv); err != nil {
+				return true, err
+			}
+		}
 		wait := fw.atRecipient(r, o)
 		if wait.Cause == content.WaitNone && r.File.Told.Wait.Cause == content.WaitClient {
 			return false, nil // only NoteDownload takes that report back
 		}
 		failed := r.File.LostAtSender() && !r.Out && !r.File.Bad && !r.File.Done
 		fw.noteFailure(id, failed)
-		return wait.Cause != content.WaitNone || failed, fw.report(ctx, r, wait, rv)
+		return wait.Cause != content.WaitNone || failed || unrequested, fw.report(ctx, r, wait, rv)
 	}
 	releasing := fw.releaseIfRequested(r)
 	var wait content.Wait

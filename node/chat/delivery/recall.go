@@ -17,29 +17,11 @@ import (
 )
 
 // Recall deletes a sent message for everyone. It erases the content here and, if the message
-// was already submitted to the mesh, purges its bundles and asks its readers to erase it. A picture
-// and its reduced copy are recalled together.
+// was already submitted to the mesh, purges its bundles and asks its readers to erase it.
 func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
-	if !ob.canRecall(r) {
+	if !r.Out || r.Synced || r.Gone || r.State == chat.StateRecalled || ob.lifetimes.StateOf(r) == chat.StateExpired {
 		return fmt.Errorf("chat: this message cannot be recalled: %w", chat.ErrState)
 	}
-	if r.File != nil && !r.File.Twin.IsZero() { // first, because only r names it
-		twin, err := ob.hist.Get(r.File.Twin)
-		if err == nil && ob.canRecall(twin) {
-			err = ob.recall(ctx, twin)
-		}
-		if err != nil && !errors.Is(history.NotFound(err), chat.ErrNotFound) {
-			return err
-		}
-	}
-	return ob.recall(ctx, r)
-}
-
-func (ob *outbox) canRecall(r *history.Record) bool {
-	return r.WrittenHere() && !r.Gone && r.State != chat.StateRecalled && ob.lifetimes.StateOf(r) != chat.StateExpired
-}
-
-func (ob *outbox) recall(ctx context.Context, r *history.Record) error {
 	// The message's edits are withdrawn first. If the message were erased first and the node
 	// crashed, nothing would find them.
 	if err := ob.remarks.Withdraw(ctx, r); err != nil {

@@ -177,6 +177,7 @@ func (qs *queries) owing(r *history.Record) (ids []identity.DeviceID) {
 	for _, d := range r.Devices {
 		switch {
 		case d.ID.IsZero(), r.CompleteOn(d):
+		case d.Got && r.File != nil && r.File.Held: // it has the message, and has not requested the file
 		case entitled(d):
 			ids = append(ids, d.ID)
 		case !slices.Contains(qs.barred[r.Msg], d.ID):

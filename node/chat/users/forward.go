@@ -94,5 +94,6 @@ func (f *finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.
 	}
 	defer plain.Close()
 	d := chat.FileDraft{To: a.To, Name: file.Name, MediaType: file.MediaType, Preview: file.Preview, Screenshot: file.Screenshot, Precedence: a.Prec, TTL: a.Ttl}
+	d.Reduced = file.Reduced
 	return f.sender.postFile(ctx, d, a, plain, func() (delivery.Act, error) { return act, nil })
 }

@@ -2,6 +2,7 @@ package users
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -63,17 +64,41 @@ func (ms *messages) act(ctx context.Context, id chat.MessageID, do func(ctx cont
 // Recall takes an outgoing message back. Its content is shredded here before
 // Recall returns; carriers are told to forget it and readers are asked to
 // shred it, now or when the node is up again.
+//
+// A picture and its reduced copy are recalled together.
 func (ms *messages) Recall(ctx context.Context, id chat.MessageID) (chat.Message, error) {
 	return ms.act(ctx, id, func(ctx context.Context, r *history.Record) error {
-		if err := ms.outbox.Recall(ctx, r); err != nil {
+		if err := ms.recallTwin(ctx, r); err != nil { // first, because only r names it
 			return err
 		}
-		submitted := r.Taken() || len(r.Past) > 0
-		if r.Urgent() && submitted && !r.Remark() && !ms.hist.Closed() {
-			ms.fallback.tellOld(ctx, r, content.TypeRecall, "Disregard "+ms.fallback.which(r)+": I have recalled it.")
-		}
-		return nil
+		return ms.recall(ctx, r)
 	})
+}
+
+// recallTwin recalls the other message of a picture with a reduced copy, unless that has ended.
+func (ms *messages) recallTwin(ctx context.Context, r *history.Record) error {
+	if r.File == nil || r.File.Twin.IsZero() {
+		return nil
+	}
+	twin, err := ms.hist.Get(r.File.Twin)
+	if err == nil {
+		err = ms.recall(ctx, twin)
+	}
+	if errors.Is(err, chat.ErrState) || errors.Is(history.NotFound(err), chat.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (ms *messages) recall(ctx context.Context, r *history.Record) error {
+	if err := ms.outbox.Recall(ctx, r); err != nil {
+		return err
+	}
+	submitted := r.Taken() || len(r.Past) > 0
+	if r.Urgent() && submitted && !r.Remark() && !ms.hist.Closed() {
+		ms.fallback.tellOld(ctx, r, content.TypeRecall, "Disregard "+ms.fallback.which(r)+": I have recalled it.")
+	}
+	return nil
 }
 
 // Read notes that the user has looked at a received message, and tells its

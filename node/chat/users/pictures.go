@@ -3,6 +3,8 @@ package users
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"io"
 	"path"
@@ -33,9 +35,14 @@ func reducedName(name string) string {
 
 // sendPicture is SendFile for a draft with a ReducedCopy. It returns the message of the picture.
 func (sn *sender) sendPicture(ctx context.Context, d chat.FileDraft, a delivery.Address, r io.Reader) (m chat.Message, err error) {
-	small := chat.FileDraft{To: d.To, Name: reducedName(d.Name), MediaType: "image/jpeg", Screenshot: d.Screenshot}
+	small := chat.FileDraft{To: d.To, Name: reducedName(d.Name), MediaType: "image/jpeg", Screenshot: d.Screenshot, Reduced: true}
+	sum := sha256.Sum256([]byte(d.ReducedCopy))
 	if d.ContentID != "" {
-		small.ContentID = "reduced " + d.ContentID
+		small.ContentID = "reduced " + hex.EncodeToString(sum[:])
+	}
+	if d.Once != "" { // a crash may come between the two messages
+		once := sha256.Sum256(append(sum[:], d.Once...))
+		small.Once = hex.EncodeToString(once[:16])
 	}
 	var labels []history.FileLabel
 	if err := sn.locked(func() error { labels = sn.sharingLabels(small); return nil }); err != nil {
@@ -54,21 +61,12 @@ type reducedCopy struct {
 	blob  *storedBlob
 }
 
-// record returns the file of the copy's row. It prefers the blob of an earlier message, so that a picture
-// for several people crosses a radio once.
-func (c reducedCopy) record(earlier *storedBlob) (*history.FileRecord, error) {
-	return cmp.Or(earlier, c.blob).recordOf(content.File{Name: c.draft.Name, Type: c.draft.MediaType, Screenshot: c.draft.Screenshot, Reduced: true})
-}
-
 func (sn *sender) sendWithCopy(ctx context.Context, d chat.FileDraft, a delivery.Address, r io.Reader, small reducedCopy) (m chat.Message, err error) {
 	stored := d
 	stored.Whole = true
 	if d.OnRequest {
 		stored.Rule.Way = steer.NotOverRadio
 		d.Preview = "" // it would only delay the copy
-		if d.ContentID != "" {
-			stored.ContentID = "held " + d.ContentID // the schedule belongs to the blob
-		}
 	}
 	sum := newFileSum()
 	err = sn.withBlob(ctx, stored, io.TeeReader(r, sum), func(b *storedBlob) error {
@@ -93,45 +91,59 @@ func (sn *sender) sendWithCopy(ctx context.Context, d chat.FileDraft, a delivery
 	return m, err
 }
 
-// postWithCopy makes both messages, or neither. The caller holds the lock.
+// postWithCopy makes both messages. If the picture's fails, it recalls the copy. The caller holds the lock.
 func (sn *sender) postWithCopy(ctx context.Context, d chat.FileDraft, a delivery.Address, act delivery.Act, file *history.FileRecord, small reducedCopy) (chat.Message, error) {
-	fill := func(r *history.Record, t *history.Tx) error { return sn.fillFile(t, r, d, file) }
 	known, err := sn.outbox.KnownAct(d.Once)
 	if err != nil {
 		return chat.Message{}, err
 	}
 	if known || sn.rules.RefusesFile(d.To, file) { // the outbox answers with the earlier message, or the refusal
-		return sn.postLocked(ctx, a, act, fill)
+		return sn.postLocked(ctx, a, act, func(r *history.Record, t *history.Tx) error { return sn.fillFile(t, r, d, file) })
 	}
-	earlier, err := sn.labelledBlob(small.blob.labels)
-	if err != nil {
-		return chat.Message{}, err
-	}
-	smallFile, err := small.record(earlier)
-	if err != nil {
-		return chat.Message{}, err
-	}
-	first, err := sn.postLocked(ctx, a, delivery.Act{}, func(r *history.Record, t *history.Tx) error { return sn.fillFile(t, r, d, smallFile) })
+	first, err := sn.postCopy(ctx, d, a, small)
 	if err != nil {
 		return chat.Message{}, err
 	}
 	a.Prec = bundle.Routine
-	file.Twin = first.ID
-	m, err := sn.postLocked(ctx, a, act, fill)
-	return m, errors.Join(err, sn.settleCopy(context.WithoutCancel(ctx), first.ID, m.ID))
+	file.Twin = first.Msg
+	m, err := sn.postLocked(ctx, a, act, func(r *history.Record, t *history.Tx) error {
+		if first.File == nil {
+			return errEnded
+		}
+		first.File.Twin = r.Msg
+		sn.hist.Change(t, first)
+		return sn.fillFile(t, r, d, file)
+	})
+	if err != nil {
+		err = errors.Join(err, sn.outbox.Recall(context.WithoutCancel(ctx), first))
+	}
+	return m, err
 }
 
-// settleCopy links a reduced copy to its picture. It recalls the copy if there is no picture.
-func (sn *sender) settleCopy(ctx context.Context, id, picture chat.MessageID) error {
-	r, err := sn.hist.Get(id)
-	if err != nil || r.File == nil {
-		return err
+// postCopy returns the row of a reduced copy, which an interrupted attempt may have made already. It prefers
+// the blob of an earlier message, so that a picture for several people crosses a radio once.
+func (sn *sender) postCopy(ctx context.Context, d chat.FileDraft, a delivery.Address, small reducedCopy) (*history.Record, error) {
+	earlier, err := sn.labelledBlob(small.blob.labels, false)
+	if err != nil {
+		return nil, err
 	}
-	if picture.IsZero() {
-		return sn.outbox.Recall(ctx, r)
+	file, err := cmp.Or(earlier, small.blob).record(small.draft, false)
+	if err != nil {
+		return nil, err
 	}
-	r.File.Twin = picture
-	return sn.hist.Save(ctx, r)
+	act, err := delivery.NewAct(small.draft.Once, chat.TypeFile, a)
+	if err != nil {
+		return nil, err
+	}
+	fill := func(r *history.Record, t *history.Tx) error { return sn.fillFile(t, r, d, file) }
+	m, err := sn.postLocked(ctx, a, act, fill)
+	if err == nil && m.File == nil { // that attempt has recalled it
+		m, err = sn.postLocked(ctx, a, delivery.Act{}, fill)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return sn.hist.Get(m.ID)
 }
 
 // PathOfFiles returns the rate of the slowest radio on the way to a conversation's readers, or 0
@@ -140,7 +152,7 @@ func (sn *sender) settleCopy(ctx context.Context, id, picture chat.MessageID) er
 func (tr *transfers) PathOfFiles(to identity.Conversation) (rateBps uint64, canRequest bool, err error) {
 	err = tr.locked(func() error {
 		readers := tr.views.people.Others(to)
-		rateBps = tr.Cfg.SlowestRate(readers)
+		rateBps = tr.Cfg.PathToUsers(readers...).RateBps
 		old := slices.ContainsFunc(append(slices.Clone(readers), tr.User), func(u identity.UserID) bool {
 			return !tr.Cfg.Roster.Understands(u, uint64(content.KindOnRequest))
 		})

@@ -49,6 +49,9 @@ func (a schedulingAgent) Going(ctx context.Context, d blob.Descriptor, _ [][]ide
 }
 
 func (d *device) useSchedules() {
+	for _, n := range d.node.w.nodes {
+		n.slowestHop.Store(9600)
+	}
 	d.node.schedules = map[blob.Root]steer.Rule{}
 	d.node.restart()
 }
@@ -147,6 +150,82 @@ func TestPictureAndCopyAreRecalledTogether(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCancellingAPictureKeepsItsCopy(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		p.da.useSchedules()
+		sent := must(p.da.sendPicture(pictureDraft(with(p.bob.id))))
+		p.settle()
+		must(p.da.pictures().Steer(t.Context(), sent.ID, steer.Change{State: new(steer.Cancelled)}))
+		p.settle()
+		if files := p.db.files(); len(files) != 1 || !files[0].File.Reduced {
+			t.Errorf("the reader has %+v, want only the copy", files)
+		}
+	})
+}
+
+func TestUnrequestedPictureIsNoFailure(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		p.da.useSchedules()
+		draft := pictureDraft(with(p.bob.id))
+		draft.TTL = 6 * time.Hour
+		sent := must(p.da.sendPicture(draft))
+		for range 3 {
+			p.rest(5 * time.Minute)
+			p.settle()
+		}
+		var submitted []bundle.Bundle
+		p.a.change(func() { p.a.submitted = &submitted })
+		for range 5 {
+			p.rest(time.Hour)
+			p.settle()
+		}
+		if len(submitted) > 0 {
+			t.Errorf("the sender submitted %d bundles while the picture waited, want none", len(submitted))
+		}
+		p.rest(2 * time.Hour)
+		p.da.wantState(sent.ID, chat.StateExpired)
+		for _, m := range must(p.da.session().Failures(t.Context())) {
+			if m.ID == sent.ID {
+				t.Error("the picture is among the failures, want it left out")
+			}
+		}
+	})
+}
+
+func TestFileThatNeverArrivedExpiresUndelivered(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		sent, received, _, relay := p.stuckFile(t)
+		must(p.db.session().Read(t.Context(), received))
+		p.viaRelay(relay)
+		p.rest(p.da.session().Cfg.MaxTTL + time.Hour)
+		p.da.wantState(sent, chat.StateExpired)
+		failures := must(p.da.session().Failures(t.Context()))
+		if len(failures) != 1 || failures[0].ID != sent {
+			t.Errorf("%d failures, want the file alone", len(failures))
+		}
+	})
+}
+
+func TestReleasedBlobIsNotUsedForAnotherHeldPicture(t *testing.T) {
+	inNetwork(t, 4, func(t *testing.T, q *squad) {
+		a := q.one("A")
+		a.useSchedules()
+		send := func(to string) chat.Message {
+			draft := pictureDraft(with(q.one(to).user.id))
+			draft.ContentID = "hash"
+			return must(a.sendPicture(draft))
+		}
+		toB, toC := send("B"), send("C")
+		must(a.pictures().Steer(t.Context(), toB.ID, steer.Change{Way: new(steer.AnyWay)}))
+		if got := a.message(toC.ID).Reason.Code; got == "file_on_request" {
+			t.Errorf("the other message of a released blob has the reason %q, want another", got)
+		}
+		if got := must(a.pictures().Transfer(t.Context(), send("D").ID)).Rule.Way; got != steer.NotOverRadio {
+			t.Errorf("a later message has the way %v, want not-over-radio", got)
+		}
+	})
 }
 
 func TestRepeatedPictureIsSentOnce(t *testing.T) {

@@ -25,7 +25,7 @@ type storedBlob struct {
 
 // record returns the file of a new row. For a shared blob, each call draws a new purge salt.
 func (b *storedBlob) record(d chat.FileDraft, filed bool) (*history.FileRecord, error) {
-	return b.recordOf(content.File{Name: d.Name, Type: d.MediaType, Preview: d.Preview, Screenshot: d.Screenshot, Filed: filed})
+	return b.recordOf(content.File{Name: d.Name, Type: d.MediaType, Preview: d.Preview, Screenshot: d.Screenshot, Reduced: d.Reduced, Filed: filed})
 }
 
 // recordOf is record for a manifest that lacks only its seal.
@@ -47,7 +47,7 @@ func (sn *sender) withBlob(ctx context.Context, d chat.FileDraft, r io.Reader, u
 	var labels []history.FileLabel
 	err := sn.locked(func() error {
 		labels = sn.sharingLabels(d)
-		earlier, err := sn.labelledBlob(labels)
+		earlier, err := sn.labelledBlob(labels, d.OnRequest)
 		if err != nil {
 			return err
 		}
@@ -69,8 +69,9 @@ func (sn *sender) sharingLabels(d chat.FileDraft) []history.FileLabel {
 	return []history.FileLabel{sn.hist.ContentLabel(d.ContentID)}
 }
 
-// labelledBlob returns a usable blob with the result of sharingLabels, or nil.
-func (sn *sender) labelledBlob(labels []history.FileLabel) (*storedBlob, error) {
+// labelledBlob returns a usable blob with the result of sharingLabels, or nil. held says whether it
+// must wait for a request or must not: the schedule belongs to the blob.
+func (sn *sender) labelledBlob(labels []history.FileLabel, held bool) (*storedBlob, error) {
 	if len(labels) == 0 {
 		return nil, nil
 	}
@@ -79,7 +80,7 @@ func (sn *sender) labelledBlob(labels []history.FileLabel) (*storedBlob, error) 
 		return nil, err
 	}
 	for _, row := range rows {
-		if b := sn.blobOf(row); b != nil {
+		if b := sn.blobOf(row); b != nil && row.File.Held == held {
 			b.labels = labels
 			return b, nil
 		}

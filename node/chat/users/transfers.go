@@ -97,8 +97,7 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 			return tr.outbox.Recall(ctx, r)
 		}
 		if c.Way != nil && r.File.Held { // a reader's request must not override the sender's choice
-			r.File.Held = false
-			if err := tr.hist.Save(ctx, r); err != nil {
+			if err := tr.views.fileWaits.EndHold(ctx, r.File.Root); err != nil {
 				return err
 			}
 		}

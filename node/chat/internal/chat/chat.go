@@ -139,6 +139,7 @@ type File struct {
 	Filed      bool // it belongs to a list, from which TAK clients download on demand
 
 	Reduced     bool      // it is a small copy of a picture, which follows as another message
+	OnRequest   bool      // it was sent to wait for a request or a fast path
 	ReducedCopy MessageID // of a picture that this device has sent: the message with its small copy, if any
 }
 
@@ -267,6 +268,8 @@ type FileDraft struct {
 	ReducedCopy string
 	// OnRequest, with ReducedCopy, keeps the picture off radios until a reader requests it.
 	OnRequest bool
+	// Reduced marks the file itself as a small copy of a picture.
+	Reduced bool
 }
 
 // A LocationDraft is a position to be sent.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"strings"
 	"time"
 
@@ -32,8 +33,6 @@ const (
 	copyTime     = 2 * time.Second
 	minCopyBytes = 10_000
 	maxCopyBytes = 15_000
-	// reduceTimeout bounds the wait for memory and the decoding. The web app waits 45 s for an answer.
-	reduceTimeout = 35 * time.Second
 )
 
 // Transfers is the part of a user's chat.Transfers that pictures need.
@@ -52,6 +51,8 @@ type Plan struct {
 
 	// Trailer, if set, returns bytes to append to the copy. held says that the picture waits for a request.
 	Trailer func(picture *io.SectionReader, held bool) []byte
+	// Recent, if set, saves the decoding when a picture with a ContentID goes to several conversations.
+	Recent *Recent
 }
 
 // For returns the plan for a draft. With onRequest, a large picture waits for a reader's request or a
@@ -78,6 +79,8 @@ func (p Plan) airtime(size int64) time.Duration {
 
 func (p Plan) reduces(size int64) bool { return size >= minBytes && p.airtime(size) >= reduceFrom }
 
+func (p Plan) holds(size int64) bool { return p.mayHold && p.airtime(size) >= holdFrom }
+
 func (p Plan) copyBytes() int {
 	return int(min(max(float64(p.rateBps)/8*copyTime.Seconds(), minCopyBytes), maxCopyBytes))
 }
@@ -91,7 +94,7 @@ func (p Plan) AddCopy(d *chat.FileDraft, made *photo.Made) {
 	if small == nil {
 		return
 	}
-	d.OnRequest = p.mayHold && p.airtime(made.Size()) >= holdFrom
+	d.OnRequest = p.holds(made.Size())
 	if p.Trailer != nil {
 		small = append(small, p.Trailer(made.SectionReader, d.OnRequest)...)
 	}
@@ -101,10 +104,14 @@ func (p Plan) AddCopy(d *chat.FileDraft, made *photo.Made) {
 // A SendFunc sends a file, as the method SendFile of a user's session does.
 type SendFunc func(context.Context, chat.FileDraft, io.Reader) (chat.Message, error)
 
-// Send sends body unchanged, after a reduced copy if it is a picture and the path calls for one. On a
+// Send sends body unchanged, after a reduced copy if it is a JPEG or PNG and the path calls for one. On a
 // fast path it streams the body. Otherwise it holds it in memory.
 func (p Plan) Send(ctx context.Context, send SendFunc, d chat.FileDraft, body io.Reader) (chat.Message, error) {
 	if !strings.HasPrefix(d.MediaType, "image/") || !p.reduces(photo.MaxStill) {
+		return send(ctx, d, body)
+	}
+	if last := p.Recent.get(d.ContentID); last != nil && p.fits(last) {
+		d.ReducedCopy, d.OnRequest = last.data, last.held
 		return send(ctx, d, body)
 	}
 	in, err := NewBuffer()
@@ -118,7 +125,7 @@ func (p Plan) Send(ctx context.Context, send SendFunc, d chat.FileDraft, body io
 		return send(ctx, d, io.MultiReader(in.Reader(), body))
 	case err != nil:
 		return chat.Message{}, err
-	case p.reduces(in.size):
+	case p.reduces(in.size) && decodesInProcess(in):
 		p.decodeAndAddCopy(ctx, &d, in)
 	}
 	return send(ctx, d, in.Reader())
@@ -126,12 +133,27 @@ func (p Plan) Send(ctx context.Context, send SendFunc, d chat.FileDraft, body io
 
 // decodeAndAddCopy returns the memory for decoding before the picture is sent.
 func (p Plan) decodeAndAddCopy(ctx context.Context, d *chat.FileDraft, in *Buffer) {
-	ctx, cancel := context.WithTimeout(ctx, reduceTimeout)
-	defer cancel()
 	made, err := photo.Make(ctx, in.File, d.Name, photo.Original)
 	if err != nil {
 		return
 	}
 	defer made.Close()
 	p.AddCopy(d, made)
+	if d.ReducedCopy != "" {
+		p.Recent.put(&madeCopy{contentID: d.ContentID, pictureBytes: in.size, data: d.ReducedCopy, maxBytes: p.copyBytes(), held: d.OnRequest})
+	}
+}
+
+// fits reports whether this plan would make the same copy, or a larger one.
+func (p Plan) fits(c *madeCopy) bool {
+	return p.reduces(c.pictureBytes) && p.holds(c.pictureBytes) == c.held && c.maxBytes <= p.copyBytes()
+}
+
+// decodesInProcess reports whether a file is a JPEG or PNG by its content. Any other would be given to
+// ffmpeg, which only POST /v1/photos may start.
+func decodesInProcess(in *Buffer) bool {
+	head := make([]byte, 8)
+	n, _ := in.File.ReadAt(head, 0) // a shorter file is neither
+	kind := http.DetectContentType(head[:n])
+	return kind == "image/jpeg" || kind == "image/png"
 }

@@ -107,6 +107,42 @@ func TestCopyAndHoldFollowThePath(t *testing.T) {
 	}
 }
 
+func TestOnePictureIsDecodedOnce(t *testing.T) {
+	d := chat.FileDraft{Name: "a.jpg", MediaType: "image/jpeg", ContentID: "hash"}
+	file, decoded := noisy(t, 800, 600), 0
+	var recent Recent
+	for _, canRequest := range []bool{true, true, false} { // the last copy needs another trailer
+		plan := For(path{rateBps: 9600, canRequest: canRequest}, d, true)
+		plan.Recent = &recent
+		plan.Trailer = func(*io.SectionReader, bool) []byte { decoded++; return nil }
+		if got := send(t, plan, d, file); got.ReducedCopy == "" || got.OnRequest != canRequest {
+			t.Errorf("copy of %d bytes, on request %t; want a copy, and %t", len(got.ReducedCopy), got.OnRequest, canRequest)
+		}
+	}
+	if decoded != 2 {
+		t.Errorf("decoded %d times, want 2", decoded)
+	}
+}
+
+func TestOnlyJPEGAndPNGAreDecoded(t *testing.T) {
+	for head, want := range map[string]bool{
+		"\xff\xd8\xff\xe0": true, "\x89PNG\r\n\x1a\n": true,
+		"RIFF\x00\x00\x00\x00WEBP": false, "\x00\x00\x00\x18ftypheic": false, "\x00\x00\x00\x18ftypisom": false, "": false,
+	} {
+		in, err := NewBuffer()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer in.Close()
+		if err := in.Fill(t.Context(), strings.NewReader(head), 100); err != nil {
+			t.Fatal(err)
+		}
+		if got := decodesInProcess(in); got != want {
+			t.Errorf("a file that begins with %q is decoded = %t, want %t", head, got, want)
+		}
+	}
+}
+
 func TestBrokenUploadSendsNothing(t *testing.T) {
 	d, broken := chat.FileDraft{MediaType: "image/jpeg"}, errors.New("broken")
 	_, err := For(path{rateBps: 9600}, d, true).Send(t.Context(), nil, d, io.MultiReader(strings.NewReader("part"), iotest.ErrReader(broken)))

@@ -201,7 +201,7 @@ async function attempt(id, e) {
     if (e.recalls) await api.recall(e.recalls).catch(() => {}); // the chat then shows both
     // Discard the node's upload only after the entry's removal is stored: until then the send may
     // be repeated.
-    if (shelf.entries.has(id)) change([[id, null], ...captionOf(e, m.id)]).then(() => discard(id, e, user));
+    if (shelf.entries.has(id)) change([[id, null], ...captionOf(e, m.file?.reduced_copy ?? m.id)]).then(() => discard(id, e, user));
     return true;
   } catch (error) {
     return stop.signal.aborted || handleFailure(id, e, error);

@@ -63,7 +63,7 @@ function kept(m) {
   const old = document.querySelector(`#messages > [data-id="${CSS.escape(m.id)}"] .content`);
   if (old?.is === is) return old;
   const marks = ['screenshot', 'reduced'].filter((mark) => m.file?.[mark]).map((mark) => h('p', { class: 'quiet' }, t(`file.${mark}`)));
-  return Object.assign(h('div', { class: 'content' }, content(m), marks), { is });
+  return Object.assign(h('div', { class: 'content' }, content(m), marks, requestState(m) ? fileRequest(m) : null), { is });
 }
 
 function content(m) {
@@ -102,8 +102,7 @@ function fileContent(m) {
   return h('div', { class: 'file' },
     h('div', { class: 'file-head' }, icon('files', 'file-icon'), h('div', h('bdi', { class: 'file-name' }, shown), h('span', { class: 'file-size' }, bytes(Number(f.size))))),
     f.complete ? fileActions(m, shown) : null,
-    f.complete || (requestState(m) && !f.have) ? null : fileProgress(f, shown),
-    requestState(m) ? fileRequest(m) : null);
+    f.complete || (requestState(m) && !f.have) ? null : fileProgress(f, shown));
 }
 
 /** The reason code of a picture that waits for a request or for the answer to one, or else ''. */

@@ -14,7 +14,7 @@ import * as outbox from '../keep/outbox.mjs';
 import { bitRateFor, minutes, MOST_SECONDS, noteOf } from './note.mjs';
 import { stopPlaying } from './play.mjs';
 
-const PATH_WAIT_MS = 200; // the node may be unreachable, and the user is about to speak
+const PATH_WAIT_MS = 300; // the node may be unreachable, and the user is about to speak
 const FORMATS = ['audio/webm;codecs=opus', 'audio/ogg;codecs=opus', 'audio/mp4']; // the last for a Safari without Opus
 const SLICE_MS = 500;
 // The record and send buttons replace each other, and a gloved press may register twice.
@@ -28,6 +28,16 @@ const SAVE_EVERY = 4; // slices
  * @type {((how: 'send' | 'hold' | 'discard') => void) | null}
  */
 let finish = null;
+
+/** The node's last answer about a path, which stands in for one that is late. */
+let lastPath = { to: '', bps: 0 };
+
+/** Returns the rate of the path to a conversation in bit/s, or 0. @param {string} to */
+async function rateTo(to) {
+  const answer = pathRate(to).then((bps) => { lastPath = { to, bps }; });
+  await Promise.race([answer, new Promise((resolve) => { setTimeout(resolve, PATH_WAIT_MS); })]);
+  return lastPath.to === to ? lastPath.bps : 0;
+}
 
 /** Holds any current recording as an unsent message, and stops playback. */
 export function endRecording() {
@@ -72,7 +82,7 @@ async function begin(composer, recordButton) {
     return;
   }
   stopPlaying();
-  const pathBps = Promise.race([pathRate(composer.to), new Promise((resolve) => { setTimeout(resolve, PATH_WAIT_MS, 0); })]);
+  const pathBps = rateTo(composer.to);
   const stream = await recordAudio({ channelCount: 1, noiseSuppression: true, autoGainControl: true });
   const releaseMicrophone = () => stream.getTracks().forEach((track) => track.stop());
   const audioBitsPerSecond = bitRateFor(format, await pathBps);
