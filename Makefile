@@ -30,7 +30,7 @@ TEST  = sh .ci/test
 # The timeout only ends a hang: a background stage may have to wait for the whole foreground.
 SUITE = env OUTRIDER_FUZZ=$(FUZZ) $(TEST) -timeout 70m $$(sh .ci/packages $@)
 
-.PHONY: build install uninstall run test gate test-all check setup help field field-short bench figures screenshots soak shake \
+.PHONY: build install uninstall run test gate test-all check setup help field field-short bench headlines figures screenshots soak shake \
 	release vulnerabilities packages source-bundle clean go programs fmt vet arm staticcheck page repo released quick stories unit race fuzz fips sim weeks plain \
 	demonstration scenario processes kills browser realtime attack lan artifacts boards debian
 
@@ -61,6 +61,7 @@ help:
 	@echo 'make check          the stages of test-all that start no node process'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
 	@echo 'make field          all field tests, hours: also every race test, crowds on one wire, updates of the service, voice over radios'
+	@echo 'make headlines      measure the figures of the README again and record them; ROWS="lora file" for some'
 	@echo 'make figures FROM=f record the output of make bench in FIGURES.md'
 	@echo 'make screenshots    retake the pictures of README and handbook'
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
@@ -243,8 +244,11 @@ field: go
 
 # Only packages that have such a benchmark are compiled.
 bench: go
-	@packages=$$($(GO) run ./field-tests/bench/find '$(BENCH)') && sh .ci/setup bench $$packages >&2 && set -x && \
+	@packages=$$($(GO) run ./field-tests/bench/find '$(BENCH)') && sh .ci/setup bench $$packages >&2 && echo "commit: $$(sh .ci/commit)" && set -x && \
 	$(GO) test -run '^$$' -bench '$(BENCH)' -count $(RUNS) -timeout 0 $$packages
+
+headlines: setup
+	sh .ci/headlines $(ROWS)
 
 figures: go
 	$(GO) run ./field-tests/bench/figures $(FROM)

@@ -5,6 +5,7 @@ package exercise_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"testing"
@@ -44,6 +45,7 @@ func TestExerciseWithProcesses(t *testing.T) {
 			if err := errors.Join(err, row.Check(result)); err != nil {
 				t.Error(err)
 			}
+			fmt.Println(exercise.FigureLine("exercise/"+row.Name, result.Figures()))
 		})
 	}
 }

@@ -283,7 +283,9 @@ func (u *pictureUnit) quickPic() *takclient.Client {
 	_, err := sender.Share(u.t.Context(), "RAVEN.1.zip", pkg.Bytes(), exercise.Name(1))
 	u.must(err)
 	small, remarked := u.offered(reader, "ford-reduced.jpg", 10*time.Minute)
-	u.wantUsable("a Quick Pic", time.Since(start))
+	took := time.Since(start)
+	u.wantUsable("a Quick Pic", took)
+	fmt.Println(exercise.FigureLine("quickpic/"+os.Getenv("PICTURES_ROW"), map[string]float64{"usable-s": took.Seconds()}))
 	if c, err := jpeg.DecodeConfig(bytes.NewReader(small)); err != nil || c.Width < 320 {
 		u.t.Errorf("the copy is %d pixels wide (%v), want at least 320", c.Width, err)
 	}

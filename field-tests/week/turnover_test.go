@@ -54,6 +54,7 @@ func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
 
 // TestReferenceCompany plays the company of 96 if PEOPLE=96. Other numbers put so many people on
 // its 24 nodes, without its limits; a larger company plays the brief turnover. WEEK_SEED applies.
+// With TARGETS=off it only measures the delays, but still fails unless everything arrives.
 func TestReferenceCompany(t *testing.T) {
 	if os.Getenv("PEOPLE") == "" {
 		t.Skip("it takes long: set PEOPLE=96")
@@ -67,7 +68,11 @@ func TestReferenceCompany(t *testing.T) {
 		p.Seed = number(t, "WEEK_SEED")
 	}
 	result := playTurnover(t, p)
-	if p.People == reference {
+	if p.People != reference {
+		return
+	}
+	fmt.Println(exercise.FigureLine("company/96", result.Figures()))
+	if os.Getenv("TARGETS") != "off" {
 		checkTurnover(t, result)
 	}
 }

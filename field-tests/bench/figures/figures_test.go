@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -30,27 +31,34 @@ func TestGeneratedFilesAreCurrent(t *testing.T) {
 	}
 }
 
-const output = `cpu: Some CPU
+const output = `commit: 0123abcd
+cpu: Some CPU
 BenchmarkPage/map-slow-2   	       1	  30.00 s/map	 5 other
 BenchmarkPage/map-slow-2   	       1	  10.00 s/map
-BenchmarkPage/map-slow   	       1	  12.345 s/map
+    page_test.go:12: BenchmarkPage/map-slow   	       1	  12.345 s/map
 PASS
 `
 
 func recorded() values {
 	return values{
-		{metric{"Page/map-slow", "s/map"}, "25", "1", "2026-01-01", "old"},
-		{metric{"Page/map", "s/map"}, "2", "1", "2026-01-01", "old"},
+		{metric{"Page/map-slow", "s/map"}, "25", "1", "2026-01-01", "old", ""},
+		{metric{"Page/map", "s/map"}, "2", "1", "2026-01-01", "old", ""},
 	}
 }
 
 func TestUpdateRecordsMedians(t *testing.T) {
 	got, want := recorded(), recorded()
-	want[0] = value{want[0].metric, "12.3", "3", "2027-02-03", "Some CPU"}
+	want[0] = value{want[0].metric, "12.3", "3", "2027-02-03", "Some CPU", "0123abcd"}
 	if err := got.update(output, time.Date(2027, 2, 3, 0, 0, 0, 0, time.UTC)); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
-	for _, bad := range []string{"", "BenchmarkOther-2 1 5 s\n", output + "--- FAIL: BenchmarkPage\n"} {
+	for _, bad := range []string{
+		"",
+		"commit: 0123abcd\nBenchmarkOther-2 1 5 s\n",
+		output + "--- FAIL: BenchmarkPage\n",
+		output + "commit: 4567ef01\n",
+		strings.TrimPrefix(output, "commit: 0123abcd\n"),
+	} {
 		if got.update(bad, time.Time{}) == nil {
 			t.Errorf("accepted %q", bad)
 		}

@@ -67,7 +67,11 @@ func (l *lookup) scaled(divisor float64, benchmark, unit string) (string, error)
 	}
 	v := l.all[i]
 	l.shown[i] = true
-	l.sources = append(l.sources, fmt.Sprintf("%s, %s, n=%s", v.date, v.cpu, v.runs))
+	when := v.date
+	if v.commit != "" {
+		when += " on " + v.commit
+	}
+	l.sources = append(l.sources, fmt.Sprintf("%s, %s, n=%s", when, v.cpu, v.runs))
 	text := v.number
 	if divisor != 1 {
 		x, err := strconv.ParseFloat(text, 64)

@@ -21,11 +21,12 @@ type metric struct{ benchmark, unit string }
 type value struct {
 	metric
 	number, runs, date, cpu string
+	commit                  string // that was measured; empty if it was not recorded
 }
 
 type values []value
 
-var columns = []string{"benchmark", "unit", "value", "runs", "date", "cpu"}
+var columns = []string{"benchmark", "unit", "value", "runs", "date", "cpu", "commit"}
 
 func load(name string) (values, error) {
 	f, err := os.Open(name)
@@ -42,7 +43,7 @@ func load(name string) (values, error) {
 	}
 	var all values
 	for _, r := range rows[1:] {
-		all = append(all, value{metric{r[0], r[1]}, r[2], r[3], r[4], r[5]})
+		all = append(all, value{metric{r[0], r[1]}, r[2], r[3], r[4], r[5], r[6]})
 	}
 	return all, nil
 }
@@ -50,7 +51,7 @@ func load(name string) (values, error) {
 func (all values) csv() (string, error) {
 	rows := [][]string{columns}
 	for _, v := range all {
-		rows = append(rows, []string{v.benchmark, v.unit, v.number, v.runs, v.date, v.cpu})
+		rows = append(rows, []string{v.benchmark, v.unit, v.number, v.runs, v.date, v.cpu, v.commit})
 	}
 	var b strings.Builder
 	err := csv.NewWriter(&b).WriteAll(rows)
@@ -58,12 +59,15 @@ func (all values) csv() (string, error) {
 }
 
 var (
-	resultLine  = regexp.MustCompile(`(?m)^Benchmark(\S+?)(?:-\d+)?[ \t]+\d+[ \t]+(.*)$`)
+	// A test that plays its cases in child processes logs their lines after a prefix.
+	resultLine  = regexp.MustCompile(`(?m)(?:^| )Benchmark(\S+?)(?:-\d+)?[ \t]+\d+[ \t]+(.*)$`)
 	cpuLine     = regexp.MustCompile(`(?m)^cpu: (.*\S)`)
+	commitLine  = regexp.MustCompile(`(?m)^commit: (\S+)`)
 	failureLine = regexp.MustCompile(`(?m)^\s*(--- FAIL|FAIL|panic:)`)
 )
 
-// update records the median of each known metric in the output of `go test -bench`.
+// update records the median of each known metric in the output of `make bench`, or of
+// tests that print their figures in the same format.
 func (all values) update(output string, now time.Time) error {
 	if failureLine.MatchString(output) {
 		return errors.New("a benchmark failed, so nothing was recorded")
@@ -72,12 +76,16 @@ func (all values) update(output string, now time.Time) error {
 	if m := cpuLine.FindStringSubmatch(output); m != nil {
 		cpu = m[1]
 	}
+	commits := commitLine.FindAllStringSubmatch(output, -1)
+	if len(commits) == 0 || slices.ContainsFunc(commits, func(m []string) bool { return m[1] != commits[0][1] }) {
+		return errors.New("the output must name exactly one commit, as that of make bench does")
+	}
 	measured, found := samples(output), false
 	for i, v := range all {
 		if runs := measured[v.metric]; len(runs) > 0 {
 			slices.Sort(runs)
 			median := runs[(len(runs)-1)/2]/2 + runs[len(runs)/2]/2
-			all[i] = value{v.metric, rounded(median), strconv.Itoa(len(runs)), now.Format(time.DateOnly), cpu}
+			all[i] = value{v.metric, rounded(median), strconv.Itoa(len(runs)), now.Format(time.DateOnly), cpu, commits[0][1]}
 			found = true
 		}
 	}
