@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -58,9 +59,11 @@ type emergencyHost struct {
 	account emergencyAccount
 	groups  []Group
 
-	room          ConversationID // the feed's; empty while the gateway user cannot write there
-	exportedSince time.Time      // when the feed found the room exported; zero while it is not
-	hasGateway    bool           // the feed has members
+	feed       string
+	room       ConversationID // the feed's; empty while the gateway user cannot write there
+	exports    bool           // the feed exports that room
+	export     roomExport     // set by noteExport
+	hasGateway bool           // the feed has members
 }
 
 // EmergencyHost unlocks the gateway user for the named feed.
@@ -73,35 +76,56 @@ func (gu *feedGroup) EmergencyHost(ctx context.Context, feed string) (hq.Emergen
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}
-	h := &emergencyHost{gatewayHost: gu.newHost(us, account), env: gu.env, account: account, hasGateway: gu.gateway.Load() != nil}
+	h := &emergencyHost{gatewayHost: gu.newHost(us, account), env: gu.env, account: account, feed: feed, hasGateway: gu.gateway.Load() != nil}
 	if _, err := h.Members(ctx); err != nil { // it also finds the other gateways
 		return nil, err
 	}
 	h.groups, err = us.groupIndex.all(ctx)
 	if _, g, noRoom := gu.find(ctx); noRoom == nil {
 		h.room = g.In
-		h.noteExport(feed, gu.hear != nil && gu.Clear(g.In))
+		h.exports = gu.hear != nil && gu.Clear(g.In)
 	}
 	return h, err
 }
 
-// noteExport records since when a feed exports its room, so that nothing leaves that arrived before.
-func (h *emergencyHost) noteExport(feed string, exports bool) {
+// A roomExport is the stored state of a feed's room.
+type roomExport struct {
+	Since   time.Time // when the feed found the room exported; zero while it is not
+	Earlier []string  // the episodes of the alerts that were active then; a move does not make them new
+	// Inherited says that the room was exported when the feed first ran, perhaps by an earlier release.
+	Inherited bool
+}
+
+// episodeOf identifies one raising of an alert.
+func episodeOf(s Emergency) string {
+	return fmt.Sprint(derivedUID(s.Item.Author.ID, s.Item.Key), " ", s.Episode)
+}
+
+// noteExport records since when the feed exports its room, so that nothing leaves that arrived before.
+func (h *emergencyHost) noteExport(store hq.Store, stored []Emergency) {
 	const table = "emergencies/rooms"
-	key, now := feed+" "+string(h.room), h.env.cfg.Now()
-	stored := h.Store().Get(table, key)
-	since, err := time.Parse(time.RFC3339, stored)
+	key, now := h.feed+" "+string(h.room), h.env.cfg.Now()
+	var x roomExport
+	isFirstRun := json.Unmarshal([]byte(store.Get(table, key)), &x) != nil
 	switch {
-	case !exports:
-		since = time.Time{}
-		if stored != "" {
-			h.Store().SetAll(table, map[string]string{key: ""})
+	case !h.exports:
+		x = roomExport{}
+	case x.Since.IsZero():
+		x = roomExport{Since: now.Add(-policyLag), Inherited: isFirstRun}
+		for _, s := range stored {
+			isActiveAlert := s.Report.ID == "" && !s.Item.Deleted
+			firstArrived := s.Arrived.Add(-s.Item.Changed.Sub(s.Raised))
+			if isActiveAlert && s.Item.In == h.room && firstArrived.Before(x.Since) {
+				x.Earlier = append(x.Earlier, episodeOf(s))
+			}
 		}
-	case err != nil || since.After(now): // the clock may have been set back
-		since = now.Add(-policyLag)
-		h.Store().SetAll(table, map[string]string{key: since.UTC().Format(time.RFC3339)})
+	case x.Since.After(now): // the clock was set back
+		x.Since = now.Add(-policyLag)
 	}
-	h.exportedSince = since
+	if row, err := json.Marshal(x); err == nil {
+		store.SetAll(table, map[string]string{key: string(row)})
+	}
+	h.export = x
 }
 
 // WatchEmergencies keeps emergencies out of the feed's events, if EmergencyHost can list them. Call it
@@ -127,6 +151,9 @@ func (h *emergencyHost) Emergencies(ctx context.Context) ([]hq.Emergency, []hq.O
 	stored, err := h.account.Emergencies(ctx)
 	if err != nil {
 		return nil, nil, err
+	}
+	if h.room != "" {
+		h.noteExport(h.Store(), stored)
 	}
 	var own []hq.OwnAlert
 	byID := map[string]hq.Emergency{}
@@ -173,10 +200,16 @@ func (h *emergencyHost) ownAlert(s Emergency) []hq.OwnAlert {
 func (h *emergencyHost) alert(s Emergency) hq.Emergency {
 	it := s.Item
 	marker, valid := h.env.objectEvent(it)
+	if slices.Contains(h.export.Earlier, episodeOf(s)) {
+		s.Arrived = time.Time{}
+	}
 	e := h.address(it.Author, it.In, it.Key, s.Arrived)
 	e.Version = it.Version
 	e.Ended = it.Deleted || !valid
 	e.Marker = &marker
+	if it.Mine || hq.NamesServer(&marker) { // nobody here has raised it
+		e.Tell, e.Inherited = false, false
+	}
 	if isGeofence := !strings.HasPrefix(marker.Type, "b-a-o-"); isGeofence && !h.isExported(it.In, s.Arrived) {
 		e.Tell, e.Withheld = false, "it is no call for help"
 	}
@@ -204,7 +237,7 @@ func (h *emergencyHost) medevac(s Emergency) hq.Emergency {
 
 // isExported reports whether something has arrived in the feed's room while that was exported.
 func (h *emergencyHost) isExported(in ConversationID, arrived time.Time) bool {
-	return !h.exportedSince.IsZero() && in == h.room && !arrived.Before(h.exportedSince)
+	return !h.export.Since.IsZero() && in == h.room && !arrived.Before(h.export.Since)
 }
 
 // address names an emergency, and applies the policies to its conversation.
@@ -225,8 +258,15 @@ func (h *emergencyHost) address(author Person, in ConversationID, key string, ar
 	case !h.account.ExportsEmergencies(author.ID):
 		e.Withheld = "your policy does not allow it; write to somebody there, or ask an admin for the option tak-emergencies"
 	}
-	if e.Withheld != "" && h.isExported(in, h.exportedSince) {
-		e.Tell = false // it is older than the export, or an earlier release has sent it
+	if predatesExport := h.isExported(in, h.export.Since) && !h.isExported(in, arrived); !predatesExport {
+		return e
+	}
+	if h.export.Inherited {
+		e.UID = key // as an earlier release has sent it
+	}
+	if e.Withheld != "" {
+		e.Tell, e.Inherited = true, h.export.Inherited
+		e.Withheld = "it was raised before this gateway began to export its room; end it and raise it again"
 	}
 	return e
 }

@@ -1,12 +1,14 @@
 package atak
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/hq"
 	"outrider/atak/object"
 	"outrider/atak/stream"
 )
@@ -31,7 +33,7 @@ func newRuledHost(exportedSince time.Time) *emergencyHost {
 	gates := Gates{Tracks: func(of PersonID) bool { return of != "dave" }}
 	return &emergencyHost{
 		gatewayHost: &gatewayHost{Gates: gates, user: account, self: Person{ID: "tower"}}, account: account, env: &environment{cfg: Config{Now: time.Now}},
-		groups: []Group{{In: "all", Everybody: true}, {In: "camp"}, {In: "patrol"}}, room: "camp", exportedSince: exportedSince, hasGateway: true,
+		groups: []Group{{In: "all", Everybody: true}, {In: "camp"}, {In: "patrol"}}, room: "camp", export: roomExport{Since: exportedSince}, hasGateway: true,
 	}
 }
 
@@ -54,7 +56,7 @@ func TestWhichAlertsLeave(t *testing.T) {
 		"no member":                {"carol", "all", "b-a-o-tbl", 0, "tak-gateway", false},
 		"no member, directly":      {"carol", "with carol", "b-a-o-tbl", 0, "tak-gateway", true},
 		"the exported room":        {"carol", "camp", "b-a-g", 0, "", false},
-		"before the room's export": {"alice", "camp", "b-a-o-tbl", 2 * time.Hour, "addressed neither", false},
+		"before the room's export": {"alice", "camp", "b-a-o-tbl", 2 * time.Hour, "raise it again", true},
 	} {
 		body, err := object.Pack(stream.Now("help", c.kind, time.Minute))
 		if err != nil {
@@ -67,6 +69,48 @@ func TestWhichAlertsLeave(t *testing.T) {
 		}
 		if e.Tell != c.told {
 			t.Errorf("%s: its sender is told = %v, want %v", name, e.Tell, c.told)
+		}
+	}
+}
+
+// A rowStore keeps the rows of one table.
+type rowStore struct {
+	hq.Store
+	rows map[string]string
+}
+
+func (s rowStore) Get(_, key string) string                { return s.rows[key] }
+func (s rowStore) SetAll(_ string, rows map[string]string) { maps.Copy(s.rows, rows) }
+
+func TestAnAlertFromBeforeItsRoomsExportStaysInside(t *testing.T) {
+	body, err := object.Pack(stream.Now("help", "b-a-o-tbl", time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, exportedAtFirstRun := range []bool{false, true} {
+		store, raised := rowStore{rows: map[string]string{}}, time.Now().Add(-time.Hour)
+		sos := Emergency{Episode: 1, Raised: raised, Arrived: raised}
+		sos.Item = Item{In: "camp", Space: object.Space, Key: "help", Body: body, Personal: true, Author: Person{ID: "carol"}, Changed: raised}
+		judge := func(exports bool) hq.Emergency {
+			h := newRuledHost(time.Time{})
+			h.exports = exports
+			h.noteExport(store, []Emergency{sos})
+			return h.alert(sos)
+		}
+		judge(exportedAtFirstRun)
+		for _, when := range []string{"at the export", "after a move"} {
+			e := judge(true)
+			if !strings.Contains(e.Withheld, "raise it again") || !e.Tell {
+				t.Errorf("%s: withheld because %q, told = %v; want it withheld and its sender told", when, e.Withheld, e.Tell)
+			}
+			if endFollows := e.Inherited && e.UID == "help"; endFollows != exportedAtFirstRun {
+				t.Errorf("%s: its end follows = %v, want %v", when, endFollows, exportedAtFirstRun)
+			}
+			sos.Arrived, sos.Item.Changed = time.Now(), time.Now()
+		}
+		sos.Episode++
+		if e := judge(true); e.Withheld != "" {
+			t.Errorf("raised again: withheld because %q, want it to leave", e.Withheld)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package feed
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"outrider/atak/cot"
 	"outrider/atak/internal/hq"
@@ -29,8 +28,8 @@ func (o *outlet) newEmergencies() *hq.Emergencies {
 		c.Changed = group.WatchEmergencies().Next
 	}
 	if o.Connection == nil { // other nodes import as users whom no policy names
-		c.Server = fmt.Sprintf("%08x", uint32(digestOf(o.Name)))
-		c.IsImported = o.wasImported
+		c.Server = o.serverName() // feeds of one name at two nodes may have different servers
+		c.IsImported = o.isRaisedAtServer
 	}
 	return hq.NewEmergencies(c)
 }

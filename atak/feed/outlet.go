@@ -37,6 +37,7 @@ type heard struct {
 	time    time.Time
 	final   bool // it is a live position or an alert, so no version of this uid that comes from the group is exported
 	deleted bool
+	raised  bool // it was an active alert
 }
 
 // newOutlet opens the feed's group as the node's gateway user. onEvent is called with each of
@@ -74,7 +75,7 @@ func (o *outlet) noteImported(j *job) {
 	if e.Type == chatType {
 		o.quotes.set(digestOf(quote(e)), e.Find("__chat").Attr("messageId"))
 	} else {
-		o.heard.set(digestOf(subjectUID(e)), heard{latest, stream.IsPosition(e) || isAlert(e), e.Type == deletion})
+		o.heard.set(digestOf(subjectUID(e)), heard{latest, stream.IsPosition(e) || isAlert(e), e.Type == deletion, isAlert(e) && e.Type != cancelType})
 	}
 }
 
@@ -90,6 +91,14 @@ func (o *outlet) wasImported(e *cot.Event) bool {
 		return h.final || h.deleted
 	}
 	return ok && (h.final || !e.Time.After(h.time))
+}
+
+// isRaisedAtServer reports whether the last event that was imported under an alert's uid was an active alert.
+func (o *outlet) isRaisedAtServer(e *cot.Event) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	h, _ := o.heard.get(digestOf(subjectUID(e)))
+	return h.raised
 }
 
 // prepareExport converts an event from the group to a job (a queue entry). It returns false if the event

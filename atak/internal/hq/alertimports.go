@@ -150,6 +150,9 @@ func (im *alertImports) correct(a OwnAlert, h heardAlert) {
 	}
 }
 
+// NamesServer reports whether a feed has imported an alert from a TAK server.
+func NamesServer(e *cot.Event) bool { return e.Find(sourceElement) != nil }
+
 func isUnconfirmed(e *cot.Event) bool { return e.Find(sourceElement).Attr("unconfirmed") != "" }
 
 // withMark adds or removes the mark of an unconfirmed alert. It is in the label and the remarks, which

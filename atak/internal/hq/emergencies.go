@@ -32,6 +32,8 @@ type Emergency struct {
 	Sender, Name string // its sender's uid and name
 	Tell         bool   // its sender expects the server to get it, and is told how far it has got
 	Withheld     string // why it may not leave; empty if it may
+	// Inherited says that it is withheld, but that an earlier release may have sent it. An alert's end follows.
+	Inherited bool
 }
 
 // An OwnAlert is an active alert that the gateway user has raised in the feed's room.
@@ -61,7 +63,7 @@ type EmergencyConfig struct {
 	Server string
 	// Import queues an alert or a cancellation for the room, behind those from the server. It must not block.
 	Import func(cot.Event)
-	// IsImported reports whether an event has come from the server lately. It may be nil.
+	// IsImported reports whether the server has lately sent an alert with this uid, and no cancellation since. It may be nil.
 	IsImported func(*cot.Event) bool
 }
 

@@ -229,6 +229,50 @@ func TestAnAlertThatWasHeardFromTheServerNeverReturns(t *testing.T) {
 	})
 }
 
+func TestASenderIsNotToldSentWhileTheServerRoutesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &takserver.Server{Program: takserver.OpenTAKServer}
+		n := newNode(t, s, "tower")
+		n.stop()
+		n.members = nil // their announcements would be forwarded
+		n.start(t)
+		n.edit(unchanged)
+		time.Sleep(5 * time.Minute) // virtual time
+		expect(t, n.lines(), 0, "was sent")
+		expect(t, n.lines(), 1, "not known to pass anything on")
+
+		newCommand(t, s).stay(time.Minute)
+		expect(t, n.lines(), 1, "was sent to everybody")
+	})
+}
+
+func TestAnSOSLeavesAgainAlthoughTheServerHasUsedItsUID(t *testing.T) {
+	onServer(t, takserver.Taky, func(t *testing.T, n *fakeNode, hq *device) {
+		n.edit(unchanged)
+		hq.stay(moment)
+		n.stored.heard.Store(true)
+		n.edit(ended)
+		hq.stay(moment)
+		n.edit(func(e *Emergency) { e.Ended, e.Episode = false, 2 })
+		hq.stay(moment)
+		hq.wantLast(t, "b-a-o-tbl")
+	})
+}
+
+func TestTheEndOfAnInheritedAlertFollows(t *testing.T) {
+	onServer(t, takserver.Taky, func(t *testing.T, n *fakeNode, hq *device) {
+		n.edit(func(e *Emergency) { e.Withheld, e.Inherited = "too old", true })
+		hq.stay(time.Minute)
+		expect(t, hq.lines(), 0, "OUTRIDER.emergency")
+		expect(t, n.lines(), 1, "may NOT be at the TAK server", "too old")
+		n.stop()
+		n.edit(ended)
+		n.start(t)
+		hq.stay(moment)
+		hq.wantLast(t, object.Cancel)
+	})
+}
+
 func TestAWithheldEmergencyStaysInsideAndItsSenderIsTold(t *testing.T) {
 	onEachServer(t, func(t *testing.T, n *fakeNode, hq *device) {
 		n.edit(func(e *Emergency) { e.Withheld = "no policy" })

@@ -42,6 +42,7 @@ const (
 	toldSentAfterOutage
 	toldStopped
 	toldCutOff
+	toldUnrouted
 )
 
 // An export is the stored state of an emergency that has left, or whose sender was told why not.
@@ -51,11 +52,16 @@ type export struct {
 	Message           string // the text of a MEDEVAC, in the history; empty for an alert
 	Episode, Version  uint64
 	Left              bool
+	LeftBefore        bool // an earlier episode has left
+	Inherited         bool // an earlier release may have sent this alert
 	FromServer        bool // it was heard from the server, so it never goes there
 	Told              progress
 
 	Raised, Expires, Ended int64 // Unix times by the node's clock; Ended is 0 while it is active
 }
+
+// owesEnd reports whether the server may have the emergency from this node.
+func (x *export) owesEnd() bool { return x.Left || x.Inherited }
 
 // title names the emergency for people.
 func (x *export) title() string {
@@ -79,6 +85,7 @@ type transmission struct {
 	ends     int // how often the end was sent
 
 	arrived func() bool // reports that the server has read the active emergency; nil until it is written
+	written time.Time   // when conn first took it
 
 	outdated bool // the server still has an earlier state
 	newer    echo // from another gateway
@@ -164,12 +171,12 @@ func (ex *emergencyExports) step(ctx context.Context, host EmergencyHost, conn *
 		hidden := !isListed && x.Ended == 0 && ex.config.Now().Unix() < x.Expires && !ex.isRecalled(ctx, x)
 		if active := isListed && !e.Ended; active || hidden {
 			busy = true
-			activeAtServer[x.UID] = activeAtServer[x.UID] || x.Left
+			activeAtServer[x.UID] = activeAtServer[x.UID] || x.owesEnd()
 			delete(exports, id)
 		}
 	}
 	for id, x := range exports {
-		if !x.Left || activeAtServer[x.UID] {
+		if !x.owesEnd() || activeAtServer[x.UID] {
 			ex.table.delete(id)
 		} else if repeating := ex.end(id, x, listed[id].Version); repeating {
 			busy = true
@@ -182,36 +189,54 @@ func (ex *emergencyExports) step(ctx context.Context, host EmergencyHost, conn *
 // update exports an active emergency if it may leave, and keeps its sender informed.
 func (ex *emergencyExports) update(ctx context.Context, e Emergency, exports map[string]*export) {
 	x := exports[e.ID]
+	leftBefore := x != nil && (x.owesEnd() || x.LeftBefore)
 	if x != nil && (x.Ended != 0 || x.Episode != e.Episode) {
 		ex.retire(e.ID, exports)
 		x = nil
 	}
-	if x == nil && e.Withheld != "" && !e.Tell {
+	if x == nil && e.Withheld != "" && !e.Tell && !e.Inherited {
 		return
 	}
 	if x == nil {
-		x = &export{UID: e.UID, Sender: e.Sender, Name: e.Name, Episode: e.Episode, Raised: e.Raised.Unix()}
+		x = &export{UID: e.UID, Sender: e.Sender, Name: e.Name, Episode: e.Episode, Raised: e.Raised.Unix(), LeftBefore: leftBefore}
 		exports[e.ID] = x
 	}
 	x.Message = e.Message
 	if ex.isFromServer(e, x) {
-		e.Withheld = "it has come from a TAK server"
+		e.Withheld, e.Inherited = "it has come from a TAK server", false
+	}
+	if isAlert := x.Message == ""; e.Inherited && isAlert && !x.owesEnd() {
+		x.Inherited, x.Version, x.Expires = true, e.Version, e.Expires.Unix()
+		ex.table.set(e.ID, *x)
 	}
 	subject := "Your " + x.title()
 	switch {
 	case e.Withheld != "" && x.Left:
 		ex.tell(ctx, e, x, toldStopped, subject+" has left for the TAK server, but its changes do not follow: "+e.Withheld+". Its end will.")
+	case e.Inherited:
+		ex.tell(ctx, e, x, toldWithheld, subject+" may NOT be at the TAK server, and its changes do not go there: "+e.Withheld+".")
 	case e.Withheld != "":
 		ex.tell(ctx, e, x, toldWithheld, subject+" was NOT forwarded to the TAK server: "+e.Withheld+".")
 	case ex.conn != nil:
 		if arrived := ex.send(e, x); arrived {
-			ex.tellSent(ctx, e, x)
+			ex.tellArrived(ctx, e, x)
 		}
 	case time.Since(ex.connected) < outageNotice:
 	case x.Told&(toldSent|toldSentAfterOutage) != 0:
 		ex.tell(ctx, e, x, toldCutOff, subject+" has reached the TAK server, but this gateway has lost its connection. Changes follow when that is back.")
 	default:
 		ex.tell(ctx, e, x, toldWaiting, subject+" waits: this gateway cannot reach the TAK server. Do not count on anybody there having it.")
+	}
+}
+
+// tellArrived informs the sender of an emergency that the server has read.
+func (ex *emergencyExports) tellArrived(ctx context.Context, e Emergency, x *export) {
+	written := ex.transmission(x.UID).written
+	switch {
+	case ex.conn.RoutesSince(written):
+		ex.tellSent(ctx, e, x)
+	case time.Since(written) >= outageNotice && x.Told&(toldSent|toldSentAfterOutage) == 0:
+		ex.tell(ctx, e, x, toldUnrouted, "Your "+x.title()+" has reached the TAK server, but that is not known to pass anything on. Do not count on anybody there having it.")
 	}
 }
 
@@ -236,7 +261,7 @@ func (ex *emergencyExports) isRecalled(ctx context.Context, x *export) bool {
 // retire makes room for the next emergency with the same id. The end of the last one is still sent,
 // until the next takes its place at the server.
 func (ex *emergencyExports) retire(id string, exports map[string]*export) {
-	if x, retired := exports[id], id+"/ended"; x.Left {
+	if x, retired := exports[id], id+"/ended"; x.owesEnd() {
 		x.Expires = 0
 		exports[retired] = x
 		ex.table.set(retired, *x)
@@ -253,9 +278,10 @@ func (ex *emergencyExports) isFromServer(e Emergency, x *export) bool {
 	}
 	source := e.Marker.Find(sourceElement)
 	heard := ex.config.IsImported != nil && ex.config.IsImported(e.Marker)
-	mayBeOurs := x.Left && source == nil // the server's admin has cancelled it, or its sender is also a client there
+	mayBeOurs := (x.Left || x.LeftBefore) && source == nil // its sender is also a client there
 	if heard && !mayBeOurs && !x.FromServer {
-		x.FromServer, x.Left = true, false
+		x.FromServer = true
+		x.Left, x.Inherited = false, false
 		ex.table.set(e.ID, *x)
 	}
 	return x.FromServer || source.Attr("id") == ex.config.Server || isUnconfirmed(e.Marker)
@@ -319,7 +345,7 @@ func (ex *emergencyExports) send(e Emergency, x *export) (arrived bool) {
 	t.text, t.episode = e.Text, e.Episode
 	t.ends = 0
 	if unknownThere {
-		t.arrived = ex.conn.Checkpoint()
+		t.arrived, t.written = ex.conn.Checkpoint(), time.Now()
 	}
 	return t.arrived()
 }

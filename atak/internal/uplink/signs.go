@@ -35,6 +35,7 @@ type signs struct {
 	mu           sync.Mutex
 	firstEvent   time.Time
 	pingAnswered bool
+	pingEchoed   bool
 	forwarded    time.Time
 	covered      time.Time
 }
@@ -60,6 +61,7 @@ func (s *signs) observe(e *cot.Event) (first bool) {
 		s.firstEvent = time.Now()
 	}
 	s.pingAnswered = s.pingAnswered || isPingAnswer(e)
+	s.pingEchoed = s.pingEchoed || e.Type == stream.TypePing
 	forwarded := !isControl(e) && s.replayIsOver()
 	if forwarded {
 		s.forwarded = time.Now()
@@ -101,6 +103,14 @@ func (s *signs) Forwarded() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.forwarded
+}
+
+// RoutesSince reports whether the server is known to pass on what it has read since a time. Only at a
+// server that echoes pings does that need a forwarded event.
+func (s *signs) RoutesSince(t time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.pingEchoed || s.forwarded.After(t)
 }
 
 // QuietSince is like Forwarded, but returns the start of a connection that has got no such event.
