@@ -42,6 +42,14 @@ const (
 	UnicastLinks     = 25 // to nodes that do not use the broadcast link
 )
 
+// Shares of the probes that measure an IP radio.
+const (
+	Probes        = 1       // measurements out of turn, and searches for silent hosts
+	RoutineProbes = 1.0 / 3 // measurements of a channel whose verdict nobody doubts
+	PathRechecks  = 0.5     // pings by a method that has failed
+	ProbeReplies  = 10      // for each node's replies; and again for the path checks of all nodes
+)
+
 // Shares of push-to-talk and calls.
 const (
 	Speech         = 80
@@ -59,6 +67,7 @@ const (
 	PacketMailFeedback, DutyMailFeedback     = 30, 30
 	PacketOtherFeedback, DutyOtherFeedback   = 4, 8
 	PacketBackground, DutyBackground         = 50, 60 // the total use above which all below messages waits
+	PacketFile, DutyFile                     = 40, 50 // that the forecast for a file assumes
 
 	DutyReserve = 4 // for the urgent traffic of other nodes, once the duty cycle is nearly spent
 )

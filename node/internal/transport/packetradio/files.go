@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/airtime"
 	"outrider/mesh/blob"
 )
 
@@ -64,15 +65,13 @@ func (s *Service) Estimate(size uint64) (best time.Duration) {
 const (
 	repair       = 1.3 // frames sent for each that is needed
 	frameHeaders = 39  // bytes of the link in each frame of a file
-	channelShare = 0.4 // of the air, for one sender without a budget
-	budgetShare  = 0.5 // of a budget; the rest is kept for messages
 	longest      = 365 * 24 * time.Hour
 )
 
 func (r *radio) estimate(size uint64) time.Duration {
-	frame, share := r.modem.Link().FrameSize, channelShare
+	frame, share := r.modem.Link().FrameSize, airtime.PacketFile/100.0
 	if duty := r.dutyPercent(); duty > 0 {
-		share = min(share, duty/100*budgetShare)
+		share = min(share, duty/100*airtime.DutyFile/100)
 	}
 	frames := size/uint64(frame-frameHeaders) + 1
 	need := min(repair*float64(frames)*float64(r.modem.Airtime(frame))/share, float64(longest))

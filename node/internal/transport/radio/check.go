@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	shares "outrider/mesh/airtime"
 )
 
 // A check finds out which methods still reach a node. In each round the station pings it by
@@ -97,9 +99,9 @@ func (r *route) cancelOptional(now time.Time) {
 	}
 }
 
-// longestRecheck keeps the rechecks of all nodes to about half a per cent of the channel.
+// longestRecheck keeps the rechecks of all nodes to their share of the channel.
 func (s *station) longestRecheck() time.Duration {
-	return max(2*time.Minute, 200*time.Duration(len(s.routes)+1)*s.airtime(pingSize))
+	return max(2*time.Minute, (100/shares.PathRechecks)*time.Duration(len(s.routes)+1)*s.airtime(pingSize))
 }
 
 // runChecks ends the round that is over and begins the next. It returns when to be called again.

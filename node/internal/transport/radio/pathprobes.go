@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	shares "outrider/mesh/airtime"
 )
 
 // No broadcast crosses a router, so each path is probed by unicast, from both of its ends. A node
@@ -63,9 +65,9 @@ func (p *paths) retryPause(h *farHost, now time.Time) time.Duration {
 	return jitter(max(first, min(first<<min(max(h.misses-2, 0), 10), longest)))
 }
 
-// searchPause keeps the requests of all nodes to silent hosts to one per cent of a thin channel.
+// searchPause keeps the requests of all nodes to silent hosts to their share of a thin channel.
 func (p *paths) searchPause() time.Duration {
-	longest := max(checkPause, 100*p.crowd()*p.exchange()/(1+trainLength))
+	longest := max(checkPause, (100/shares.Probes)*p.crowd()*p.exchange()/(1+trainLength))
 	return jitter(min(p.patience()<<min(p.schedule.searches/4, 10), longest))
 }
 

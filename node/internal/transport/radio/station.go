@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	shares "outrider/mesh/airtime"
 	"outrider/mesh/crowd"
 )
 
@@ -333,9 +334,10 @@ func (s *station) airtime(size int) time.Duration {
 	return max(airtime(size, min(cmp.Or(s.presumedRate(), 32_000), 4_000_000)), s.observed.Keying)
 }
 
-const replyRate, replyBurst = 100_000, 9_000_000
+// Replies are limited in microseconds of airtime: so many each second, after a burst.
+const replyRate, replyBurst = 1_000_000 * shares.ProbeReplies / 100, 9_000_000
 
-// mayReply keeps replies to requests within a tenth of the channel, after a burst.
+// mayReply keeps replies to requests within their share of the channel, after a burst.
 func (s *station) mayReply(size int, now time.Time) bool { return s.maySpend(s.airtime(size), now) }
 
 func (s *station) maySpend(air time.Duration, now time.Time) bool {

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"time"
+
+	shares "outrider/mesh/airtime"
 )
 
 const (
@@ -132,13 +134,13 @@ func (s *station) recheck(now time.Time) {
 	}
 }
 
-// recheckPause is the least time between two measurements. They take 1 % of a thin channel at most.
+// recheckPause is the least time between two measurements. It keeps them to their share of a thin channel.
 func (s *station) recheckPause() time.Duration {
 	pause := checkPause << s.survey.flaps
 	if s.survey.verdict == fast {
 		return pause
 	}
-	return max(pause, 100*trainLength*s.airtime(smallProbe))
+	return max(pause, (100/shares.Probes)*trainLength*s.airtime(smallProbe))
 }
 
 // checkInterval is the time between routine measurements of all neighbours together.
@@ -151,7 +153,7 @@ func (s *station) checkInterval(now time.Time) time.Duration {
 	case unmeasured:
 		return jitter(slowHello)
 	}
-	pause := max(min(now.Sub(v.changed)+2*time.Second, time.Minute), 300*trainLength*s.airtime(smallProbe))
+	pause := max(min(now.Sub(v.changed)+2*time.Second, time.Minute), (100/shares.RoutineProbes)*trainLength*s.airtime(smallProbe))
 	if !s.beacons.twoWay { // nobody hears that we have measured
 		pause *= time.Duration(min(1+len(s.peers), 8))
 	}
