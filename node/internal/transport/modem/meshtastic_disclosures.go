@@ -72,7 +72,7 @@ func (in *inspection) checkBroadcasts() {
 		in.proposeOff(Disclosure, "mqtt", okToMQTT, "other people's gateways may copy the device's public packets to the internet")
 	}
 	for _, i := range public {
-		in.report(Disclosure, codePublicReplies, fmt.Sprintf("channel.%d.psk", i), "is no private key, so the device sends its name to every stranger whom it hears there, in any role",
+		in.report(Disclosure, codePublicReplies, fmt.Sprintf("channel.%d.psk", i), "is no private key, so the device sends its name to every unknown device that it hears there, in any role",
 			"In the Meshtastic app, make a channel with a random key the primary one on all devices, and delete the public ones."+appHint)
 	}
 	if !in.channel(0).public() {
