@@ -25,12 +25,23 @@ func TestLimitsAreAnnounced(t *testing.T) {
 				t.Errorf("%s: got announced %t, want %t", name, got, want)
 			}
 		}
-		check("upload", false, func() { e.gates[streamBox].done(nil) })
-		check("full", true, func() { e.gates[streamBox].done(ErrFull) })
-		check("space", true, func() { e.gates[streamBox].done(nil) })
+		gate := e.gates[streamBox]
+		admit := func() *spaceWaiter {
+			w := &spaceWaiter{}
+			if err := gate.wait(t.Context(), w); err != nil {
+				t.Fatal(err)
+			}
+			return w
+		}
+		check("upload", false, func() { gate.done(admit(), nil) })
+		inFlight := admit()
+		check("full", true, func() { gate.done(admit(), ErrFull) })
+		check("an earlier upload's success", false, func() { gate.done(inFlight, nil) })
+		midnight := time.Now()
+		check("space", true, func() { gate.done(admit(), nil) })
 		check("within the budget", false, func() { e.meter.add(99) })
 		check("budget spent", true, func() { e.meter.add(1) })
-		time.Sleep(24*time.Hour - time.Second) // virtual time, which began at midnight
+		time.Sleep(24*time.Hour - time.Second - time.Since(midnight)) // virtual time, which began at midnight
 		go e.meter.run(t.Context(), func(err error) { t.Error(err) })
 		check("new day", true, func() {
 			time.Sleep(2 * time.Second) // virtual time, past midnight

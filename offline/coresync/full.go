@@ -38,6 +38,7 @@ func newSpaceGate(bounded bool) *spaceGate {
 type spaceWaiter struct {
 	precedence bundle.Precedence
 	size       int
+	isTrial    bool // wait has let it pass while the stream was full
 }
 
 // before reports whether w is tried before v.
@@ -60,6 +61,7 @@ func (q *spaceGate) isFull() bool {
 func (q *spaceGate) wait(ctx context.Context, w *spaceWaiter) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	w.isTrial = false
 	if !q.full {
 		return nil
 	}
@@ -92,7 +94,9 @@ func (q *spaceGate) wait(ctx context.Context, w *spaceWaiter) error {
 			return ctx.Err()
 		}
 	}
-	q.trying = q.full
+	if q.full {
+		q.trying, w.isTrial = true, true
+	}
 	return nil
 }
 
@@ -122,14 +126,14 @@ func (q *spaceGate) wake() {
 	q.changed = make(chan struct{})
 }
 
-// done records the result of an upload. ErrFull closes the gate, and successes reopen it. Other
-// errors say nothing about free space.
-func (q *spaceGate) done(err error) {
+// done records the result of an upload. ErrFull closes the gate, and successful trials reopen it.
+// Other errors say nothing about free space, nor does the success of an upload that was already in flight.
+func (q *spaceGate) done(w *spaceWaiter, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case errors.Is(err, ErrFull):
-		if !q.full || q.trying { // uploads that were already in flight do not increase the backoff
+		if !q.full || w.isTrial { // uploads that were already in flight do not increase the backoff
 			q.backoff = min(max(2*q.backoff, fullRetryMin), fullRetryMax)
 		}
 		if !q.full {
@@ -138,7 +142,7 @@ func (q *spaceGate) done(err error) {
 		q.full = true
 		q.successes = 0
 		q.nextTry = time.Now().Add(q.backoff)
-	case !q.full:
+	case !w.isTrial:
 		return
 	case err == nil:
 		q.successes++
@@ -147,6 +151,8 @@ func (q *spaceGate) done(err error) {
 			q.condition.Notify()
 		}
 	}
-	q.trying = false
+	if w.isTrial {
+		q.trying = false
+	}
 	q.wake()
 }

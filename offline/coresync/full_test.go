@@ -44,12 +44,12 @@ func TestCoreFullCostsLittle(t *testing.T) {
 					if !full {
 						stored = append(stored, w)
 						mu.Unlock()
-						q.done(nil)
+						q.done(&w, nil)
 						return
 					}
 					vain++
 					mu.Unlock()
-					q.done(ErrFull)
+					q.done(&w, ErrFull)
 				}
 			})
 		}

@@ -114,7 +114,7 @@ func TestCoreSquattedFlash(t *testing.T) {
 	if err := q.wait(ctx, &spaceWaiter{}); err != nil {
 		t.Fatal(err)
 	}
-	q.done(ErrFull)
+	q.done(&spaceWaiter{}, ErrFull)
 	put(t, a, Item{Bundle: &flash})
 	if forged, own := onTag(t, tag); forged != 1 || own != 1 {
 		t.Errorf("the core has %d under the name and %d under another", forged, own)

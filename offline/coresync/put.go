@@ -225,23 +225,24 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 			return false, err
 		}
 	}
-	if err := q.wait(ctx, &spaceWaiter{precedence: m.precedence, size: m.size}); err != nil {
+	w := &spaceWaiter{precedence: m.precedence, size: m.size}
+	if err := q.wait(ctx, w); err != nil {
 		return false, err
 	}
 	p := &windowSlot{precedence: m.precedence, bulk: m.bulk, mustWait: m.mustWait, size: m.size}
 	if err := e.acquireUpload(ctx, m, p); err != nil {
-		q.done(err)
+		q.done(w, err)
 		return false, err
 	}
 	if s.ctx.Err() != nil {
 		e.uploads.release(p, false)
-		q.done(errUnsent)
+		q.done(w, errUnsent)
 		return false, errUnsent
 	}
 	present, err = e.send(ctx, s, m)
 	full := errors.Is(err, ErrFull)
 	e.uploads.release(p, err == nil || full)
-	q.done(err)
+	q.done(w, err)
 	if flash && full {
 		if stored, uerr := e.pushUrgent(ctx, s, m); stored || uerr != nil {
 			return false, uerr
