@@ -29,7 +29,7 @@ func TestThePageStandsStillWhileAxeRuns(t *testing.T) {
 	}
 }
 
-// SHOTS=folder .ci/test -run Pictures writes every screen in every size and theme. A window of
+// SHOTS=folder .ci/test -run Pictures ./field-tests/browser writes every screen in every size and theme. A window of
 // 640 px is a laptop's at 200 %.
 func TestPictures(t *testing.T) {
 	if os.Getenv("SHOTS") == "" {

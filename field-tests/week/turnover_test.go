@@ -30,6 +30,13 @@ func playTurnover(t *testing.T, p exercise.Company) (result exercise.TurnoverRes
 	return result
 }
 
+// checkFarPositions fails unless the positions of other teams have arrived.
+func checkFarPositions(t *testing.T, result exercise.TurnoverResult) {
+	if result.FarAge.Arrived() < len(result.FarAge) {
+		t.Errorf("TAK clients show %d of %d positions of other teams", result.FarAge.Arrived(), len(result.FarAge))
+	}
+}
+
 // checkTurnover holds a company on the command net to the limits of the reference company.
 func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
 	for _, e := range exercise.Events {
@@ -43,9 +50,6 @@ func checkTurnover(t *testing.T, result exercise.TurnoverResult) {
 	}
 	if most := 30 * time.Second; result.LastReceipt > most {
 		t.Errorf("the last receipt takes %v, want at most %v", result.LastReceipt, most)
-	}
-	if result.FarAge.Arrived() < len(result.FarAge) {
-		t.Errorf("TAK clients show %d of %d positions of other teams", result.FarAge.Arrived(), len(result.FarAge))
 	}
 	if most := 10.0; result.TeamAir > most {
 		t.Errorf("the teams take %.1f %% of the command net, want at most %.0f", result.TeamAir, most)
@@ -72,6 +76,7 @@ func TestReferenceCompany(t *testing.T) {
 		return
 	}
 	fmt.Println(exercise.FigureLine("company/96", result.Figures()))
+	checkFarPositions(t, result)
 	if os.Getenv("TARGETS") != "off" {
 		checkTurnover(t, result)
 	}

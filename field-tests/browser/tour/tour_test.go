@@ -58,7 +58,7 @@ func TestEveryScreenFitsAtTwiceTheSize(t *testing.T) {
 	})
 }
 
-// PAGE_PICTURES=folder .ci/test -run Pictures writes every screen in three sizes and three themes.
+// PAGE_PICTURES=folder .ci/test -run Pictures ./field-tests/browser/tour writes every screen in three sizes and three themes.
 func TestPictures(t *testing.T) {
 	if os.Getenv("PAGE_PICTURES") == "" {
 		t.Skip("on request: PAGE_PICTURES names the folder")
