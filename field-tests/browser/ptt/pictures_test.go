@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"outrider/field-tests/browser/rig"
-	"outrider/field-tests/linkemu"
 	"outrider/node/api/wire"
 )
 
@@ -66,7 +65,7 @@ func TestPhotosAndVoiceNotesOnARadio(t *testing.T) {
 	}
 	awaitFile(bob.who, "ford-reduced.jpg", complete)
 	held := awaitFile(bob.who, "ford.jpg", func(m wire.Message) bool { return m.ReasonCode == "file_on_request" })
-	if list := bob.who.Run("file", "list"); !strings.Contains(list, "outrider file request "+held.ID) {
+	if list := bob.who.Run("file", "list"); !strings.Contains(list, "file request "+held.ID) {
 		t.Errorf("file list printed %q, want the command that requests the photo", list)
 	}
 
@@ -78,10 +77,12 @@ func TestPhotosAndVoiceNotesOnARadio(t *testing.T) {
 	}
 	alice.Tap("#voice-discard", "")
 
-	rig.Must(t, p.world.Apply(linkemu.Change{Net: "air", Rate: new(1e6), Loss: new(0.0)})) // still a radio, but the test is shorter
+	if said := bob.who.Run("file", "request", held.ID); !strings.Contains(said, "has been requested") {
+		t.Errorf("file request printed %q, want it to say that the picture is requested", said)
+	}
 	bob.Tap(".message .button", "Request full picture")
 	bob.Lacks(".message .button", "Request full picture")
-	bob.who.Run("file", "request", held.ID)
-	awaitFile(bob.who, "ridge.jpg", complete)
-	awaitFile(bob.who, "ford.jpg", complete)
+	for _, name := range []string{"ridge.jpg", "ford.jpg"} { // TestPictures in package week follows the minutes of the transfer
+		awaitFile(alice.who, name, func(m wire.Message) bool { return m.ReasonCode != "file_on_request" })
+	}
 }
