@@ -172,7 +172,7 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 		}
 		if m.File.Reduced {
 			say("reduced", file+" has reached "+to+" as a reduced copy, because the radio is slow. "+
-				"The full picture follows on request or when there is time; the web app shows how far it is.")
+				"The full picture is sent separately; only the web app shows whether it arrives.")
 		} else if has(key("waits")) {
 			say("arrived", file+" has reached "+to+".")
 		}

@@ -289,7 +289,7 @@ func (u *pictureUnit) quickPic() *takclient.Client {
 	if c, err := jpeg.DecodeConfig(bytes.NewReader(small)); err != nil || c.Width < 320 {
 		u.t.Errorf("the copy is %d pixels wide (%v), want at least 320", c.Width, err)
 	}
-	if !strings.Contains(remarked, `uid="picture-1"`) || !strings.Contains(remarked, "Reduced picture. For the full one, write #full") {
+	if !strings.Contains(remarked, `uid="picture-1"`) || !strings.Contains(remarked, "Reduced picture. For the full one, write #full ford.jpg") {
 		u.t.Errorf("marker = %s, want the sender's, with a remark on how to get the full picture", remarked)
 	}
 
@@ -346,7 +346,7 @@ func (u *pictureUnit) playRequest() {
 	reader := u.quickPic()
 	contact, err := reader.Wait(u.t.Context(), "the sender", func(e takclient.Received) bool { return e.Callsign() == exercise.Name(0) })
 	u.must(err)
-	u.must(reader.Chat(takclient.Somebody{UID: contact.UID, Callsign: contact.Callsign()}, takclient.NewID(), "#full"))
+	u.must(reader.Chat(takclient.Somebody{UID: contact.UID, Callsign: contact.Callsign()}, takclient.NewID(), "#full Ford"))
 	took := u.await("the answer to the request", firstChunkWithin, func() bool { return u.file(1, "ford.jpg").File.Have > 0 })
 	u.t.Logf("the picture began %.0f s after the request", took.Seconds())
 	u.wantFull(reader, 30*time.Minute)

@@ -12,7 +12,8 @@ import (
 	"outrider/node/internal/messaging/pictures"
 )
 
-// pictureRequest is the chat text with which a TAK user requests the newest full picture of that chat.
+// pictureRequest is the chat text with which a TAK user requests a full picture of that chat: the one
+// whose name follows, or else the newest.
 const pictureRequest = "#full"
 
 // sendQuickPic sends a photo with its marker. On a slow path it returns the message of the reduced
@@ -23,7 +24,7 @@ func (u *account) sendQuickPic(ctx context.Context, d chat.FileDraft, onRequest 
 	plan.Trailer = func(picture *io.SectionReader, held bool) []byte {
 		remark := "Reduced picture. The full one follows."
 		if held {
-			remark = "Reduced picture. For the full one, write " + pictureRequest + " in the chat that it came from."
+			remark = "Reduced picture. For the full one, write " + pictureRequest + " " + d.Name + " in the chat that it came from."
 		}
 		return datapkg.RemarkedTrailer(picture, picture.Size(), remark)
 	}
@@ -34,20 +35,26 @@ func (u *account) sendQuickPic(ctx context.Context, d chat.FileDraft, onRequest 
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }
 
-func isPictureRequest(text string) bool {
-	return strings.EqualFold(strings.TrimSpace(text), pictureRequest)
+// parsePictureRequest returns the name that follows pictureRequest, which may be empty.
+func parsePictureRequest(text string) (name string, ok bool) {
+	word, name, _ := strings.Cut(strings.TrimSpace(text), " ")
+	return strings.TrimSpace(name), strings.EqualFold(word, pictureRequest)
 }
 
-// requestPicture requests the newest picture before a text that was sent on request. A repeated text
-// therefore requests no other. If there is none, or that fails, the other members still see the text.
-func (u *account) requestPicture(ctx context.Context, text chat.Message) {
+// requestPicture requests the newest picture before a text that was sent on request, and whose name
+// begins as given. A repeated text therefore requests no other. If there is none, or that fails, the
+// other members still see the text.
+func (u *account) requestPicture(ctx context.Context, text chat.Message, name string) {
 	transfers, ok := u.session.Talk().Transfers().(pictures.Transfers)
 	page, err := u.session.Messages(ctx, text.Conversation, text.ID, chat.MaxPage)
 	if !ok || err != nil {
 		return
 	}
 	for _, m := range slices.Backward(page) {
-		if !m.Out && m.File != nil && m.File.OnRequest {
+		if m.Out || m.File == nil || !m.File.OnRequest {
+			continue
+		}
+		if strings.HasPrefix(strings.ToLower(m.File.Name), strings.ToLower(name)) {
 			_, _ = transfers.Request(ctx, m.ID)
 			return
 		}

@@ -65,7 +65,7 @@ func TestPhotosAndVoiceNotesOnARadio(t *testing.T) {
 	}
 	awaitFile(bob.who, "ford-reduced.jpg", complete)
 	held := awaitFile(bob.who, "ford.jpg", func(m wire.Message) bool { return m.ReasonCode == "file_on_request" })
-	if list := bob.who.Run("file", "list"); !strings.Contains(list, "file request "+held.ID) {
+	if list := bob.who.Run("file", "list"); !strings.Contains(list, "To request it: outrider file request") {
 		t.Errorf("file list printed %q, want the command that requests the photo", list)
 	}
 

@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/steer"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/internal/base/paths"
 )
 
 // A picture that is sent on request has the schedule steer.NotOverRadio, so it takes any fast path
@@ -87,11 +88,7 @@ func (fw *FileWaits) requestIfFast(ctx context.Context, r *history.Record, rv *r
 	turn := stillFor * time.Duration(fw.Device[0]) / 256 // the first request serves all readers
 	rv.due = now + stillFor + turn
 	manifest, _ := content.ParseFile(r.File.Body) // it parsed when it was stored
-	author := r.By()
-	if r.Synced {
-		author = fw.User
-	}
-	path := fw.Cfg.PathToUsers(author)
+	path := fw.pathToSender(r)
 	fast := path.Known && !path.Packet && path.Airtime(manifest.Seal.Blob.Length) <= shortTransfer
 	if !fast {
 		rv.moved = now // a new contact gets the time to bring the file
@@ -104,6 +101,20 @@ func (fw *FileWaits) requestIfFast(ctx context.Context, r *history.Record, rv *r
 		return false, nil
 	}
 	return true, err
+}
+
+// pathToSender returns the path to the device that sent r. Its user's other devices do not have the file.
+func (fw *FileWaits) pathToSender(r *history.Record) paths.Path {
+	author := r.By()
+	if r.Synced {
+		author = fw.User
+	}
+	for _, d := range fw.Cfg.Roster.Devices(author) {
+		if d.ID == r.From {
+			return fw.Cfg.PathTo(fw.Cfg.ReaderAt(d))
+		}
+	}
+	return paths.Path{}
 }
 
 // releaseIfRequested lifts the schedule of a held file that a reader has requested, and reports

@@ -94,14 +94,12 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	}
 }
 
-// noteFileUndelivered prepares a sent row for the loss of its file. Without the file, a device that had only
-// the announcement would count as having the message.
+// noteFileUndelivered records which devices have a sent file, before the row loses it.
 func noteFileUndelivered(r *history.Record) {
 	for i, d := range r.Devices {
-		if !r.CompleteOn(d) {
-			r.Devices[i].Got, r.Devices[i].Read = false, false
-		}
+		r.Devices[i].File = r.CompleteOn(d)
 	}
+	r.FileExpired = true
 	if r.File.Held {
 		r.Aside = chat.StateExpired // nobody has requested it, so it is no failure
 	}

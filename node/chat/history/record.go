@@ -107,6 +107,10 @@ type Record struct {
 
 	ToGateway bool `cbor:"182,keyasint,omitempty"` // when it was sent, the policy named its recipient as a TAK gateway
 
+	// FileExpired says that a sent file was erased before all recipients had it. A receipt for its
+	// announcement alone must not count as a delivery.
+	FileExpired bool `cbor:"190,keyasint,omitempty"`
+
 	Replaces *SealedRecord `cbor:"-"` // the user's previous live position, until this one is first sent
 }
 
@@ -363,8 +367,11 @@ func (r *Record) allRecipientsIn(in ...chat.State) bool {
 
 // CompleteOn reports whether a device has the message, including its file.
 func (r *Record) CompleteOn(d DeviceRecord) bool {
-	if !d.Got || r.File == nil || d.File {
+	if !d.Got || d.File {
 		return d.Got
+	}
+	if r.File == nil {
+		return !r.FileExpired
 	}
 	return r.Sole && r.File.Arrived && d.ID == r.Devices[0].ID
 }
@@ -504,6 +511,9 @@ func (r *Record) AnyGot() bool {
 // Settled tells whether all readers have all of the message.
 func (r *Record) Settled() bool {
 	if r.Partial() || r.AwaitsConsent() {
+		return false
+	}
+	if r.FileExpired && !r.AllGot() {
 		return false
 	}
 	if r.Sole {

@@ -148,7 +148,8 @@ func (sn *sender) postCopy(ctx context.Context, d chat.FileDraft, a delivery.Add
 
 // PathOfFiles returns the rate of the slowest radio on the way to a conversation's readers, or 0
 // if none is known. canRequest reports whether each of them can request a file that is sent on
-// request. Earlier releases cannot, and an archive needs every file.
+// request. Earlier releases cannot, an archive needs every file, and a room's burn timer would erase
+// the message before the answer.
 func (tr *transfers) PathOfFiles(to identity.Conversation) (rateBps uint64, canRequest bool, err error) {
 	err = tr.locked(func() error {
 		readers := tr.views.people.Others(to)
@@ -156,7 +157,8 @@ func (tr *transfers) PathOfFiles(to identity.Conversation) (rateBps uint64, canR
 		old := slices.ContainsFunc(append(slices.Clone(readers), tr.User), func(u identity.UserID) bool {
 			return !tr.Cfg.Roster.Understands(u, uint64(content.KindOnRequest))
 		})
-		canRequest = !old && len(tr.arch.State.Readers) == 0
+		_, burn := tr.views.rooms.Timers(to, 0, 0)
+		canRequest = !old && len(tr.arch.State.Readers) == 0 && burn == 0
 		return nil
 	})
 	return rateBps, canRequest, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 	"outrider/node/chat/internal/chat"
@@ -195,15 +197,38 @@ func TestUnrequestedPictureIsNoFailure(t *testing.T) {
 }
 
 func TestFileThatNeverArrivedExpiresUndelivered(t *testing.T) {
-	scene(t, func(t *testing.T, p *pair) {
-		sent, received, _, relay := p.stuckFile(t)
-		must(p.db.session().Read(t.Context(), received))
-		p.viaRelay(relay)
-		p.rest(p.da.session().Cfg.MaxTTL + time.Hour)
-		p.da.wantState(sent, chat.StateExpired)
-		failures := must(p.da.session().Failures(t.Context()))
-		if len(failures) != 1 || failures[0].ID != sent {
-			t.Errorf("%d failures, want the file alone", len(failures))
+	for _, lateReceipt := range []bool{false, true} {
+		scene(t, func(t *testing.T, p *pair) {
+			p.da.useSchedules()
+			draft := pictureDraft(with(p.bob.id))
+			draft.TTL = time.Hour
+			sent := must(p.da.sendPicture(draft))
+			must(p.da.pictures().Steer(t.Context(), sent.ID, steer.Change{Way: new(steer.OnlyByStick)}))
+			p.settle()
+			p.rest(50 * time.Minute)
+			must(p.db.session().Read(t.Context(), p.db.fileNamed(t, "ford.png").ID))
+			if !lateReceipt {
+				p.settle()
+			}
+			p.rest(15 * time.Minute)
+			p.settle()
+			p.da.wantState(sent.ID, chat.StateExpired)
+			failures := must(p.da.session().Failures(t.Context()))
+			if !slices.ContainsFunc(failures, func(m chat.Message) bool { return m.ID == sent.ID }) {
+				t.Errorf("late receipt %t: %d failures, want the file among them", lateReceipt, len(failures))
+			}
+		})
+	}
+}
+
+func TestNoPictureWaitsInARoomThatBurns(t *testing.T) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
+		q.create(false, "B")
+		for _, burn := range []uint32{0, 30} {
+			q.do("A", set(room.Edit{Burn: new(burn), Title: new(fmt.Sprint("burn ", burn))}))
+			if _, got, err := q.one("A").pictures().PathOfFiles(q.in); got != (burn == 0) || err != nil {
+				t.Errorf("burn timer of %d s: can request = %t (%v), want %t", burn, got, err, burn == 0)
+			}
 		}
 	})
 }
