@@ -103,7 +103,19 @@ func upWith(t *testing.T, h *Home, c config.Config, change func(*Node)) *running
 // down ends the node and returns what Run returned.
 func (r *running) down() error {
 	r.stop()
-	return <-r.done
+	err := <-r.done
+	// A program that a parallel test is starting holds copies of all sockets until it is loaded.
+	for _, address := range r.cfg.Page.Listen {
+		wait.NoError(r.t, "the stopped node's port to close", func() error {
+			c, refused := net.Dial("tcp", address)
+			if refused != nil {
+				return nil
+			}
+			c.Close()
+			return errors.New("it accepts connections")
+		})
+	}
+	return err
 }
 
 // do makes one call; a status of 400 and more is an error.
