@@ -14,7 +14,7 @@ import (
 var marker = markerPrefix + "0.3.0"
 
 const (
-	markerPrefix = "outrider source of release "
+	markerPrefix = "outrider-source-of-release:"
 	hashDigits   = 12 // as in .ci/version
 )
 
