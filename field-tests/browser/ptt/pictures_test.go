@@ -31,7 +31,7 @@ func awaitFile(p rig.Person, name string, fits func(wire.Message) bool) (found w
 	p.TB.Helper()
 	p.Poll(name, func() (bool, error) {
 		var page wire.Messages
-		err := json.Unmarshal([]byte(p.Run("--json", "file", "list")), &page)
+		err := json.Unmarshal([]byte(p.Run("--json", "--rooms", "file", "list")), &page)
 		for _, m := range page.Messages {
 			if m.File.Name == name && fits(m) {
 				found = m
