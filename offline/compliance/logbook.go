@@ -109,7 +109,7 @@ func (o Options) Ends() map[Book]End {
 		book := o.Book(b)
 		if line := lastLine(book.current()); line != nil {
 			if r, err := Parse(line); err == nil && r.X().N > 0 {
-				ends[b] = End{r.Outrider.N, hashOf(line)}
+				ends[b] = End{N: r.Outrider.N, Hash: hashOf(line)}
 			}
 		}
 	}

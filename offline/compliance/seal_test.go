@@ -310,7 +310,7 @@ func TestForgedSignatures(t *testing.T) {
 // FuzzSeal: what is read as a signature was made by who it says.
 func FuzzSeal(f *testing.F) {
 	n := notary(f, 1)
-	line, err := n.Sign(Statement{At: oclock, N: 3, Hash: strings.Repeat("ab", 32), From: 3, Marks: make([]byte, 8), Removed: []Range{{1, 2, ""}}, Held: []string{"<mora>"}})
+	line, err := n.Sign(Statement{At: oclock, N: 3, Hash: strings.Repeat("ab", 32), From: 3, Marks: make([]byte, 8), Removed: []Range{{From: 1, To: 2}}, Held: []string{"<mora>"}})
 	must(f, err)
 	f.Add(line)
 	f.Add([]byte(`{"archive":{},"key":"AAAA"}`))
