@@ -274,6 +274,7 @@ var inside = []string{"clock-hidden", "clock-disagrees", "clock-provisional", "c
 	"core-pin", "core-gateway", "core-service", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"files-wait-disk", "files-wait-limit", "files-wait-elsewhere", "file-failed", // their warnings: node/filewaits_test.go
 	"storage-lock-missing",        // field-tests/capture TestPolicyRequiresALock
+	"tak-emergencies-undecided",   // field-tests/atak/feeds TestEmergenciesAtHeadquarters
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
 	"archive-absent", "archive-stops", "archive-stops-elsewhere", "archive-refuses", // node/doctor/archive_test.go
 	"archive-unpinned", "archive-ignored", "audience-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
