@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -101,6 +102,8 @@ type pictureUnit struct {
 	photo []byte
 	limit time.Duration  // for a usable picture
 	apis  []*wire.Client // by node, logged in
+
+	usable []time.Duration // how long each picture took
 
 	takFiles map[int]*memSocket // the HTTPS listeners for TAK devices, by node
 	closers  []func()
@@ -243,8 +246,20 @@ func (u *pictureUnit) file(at int, name string) wire.Message {
 func (u *pictureUnit) wantUsable(how string, took time.Duration) {
 	u.t.Helper()
 	u.t.Logf("%s of %d bytes: usable after %.1f s", how, len(u.photo), took.Seconds())
-	if took > u.limit {
-		u.t.Errorf("%s took %v, want at most %v", how, took, u.limit)
+	u.usable = append(u.usable, took)
+	if most := unluckyFactor * u.limit; took > most {
+		u.t.Errorf("%s took %v, want at most %v", how, took, most)
+	}
+}
+
+// unluckyFactor allows for the tail of random loss: each repair that is lost again adds a round to
+// one picture. The target applies to the median of a run.
+const unluckyFactor = 3
+
+func (u *pictureUnit) wantMedianOnTarget() {
+	slices.Sort(u.usable)
+	if median := u.usable[len(u.usable)/2]; median > u.limit {
+		u.t.Errorf("the pictures were usable after %v, want a median of at most %v", u.usable, u.limit)
 	}
 }
 
@@ -340,6 +355,7 @@ func (u *pictureUnit) postPhotos() {
 		}))
 		u.await("a part of the first photo", firstChunkWithin, func() bool { return u.file(1, "first.jpg").File.Have > 0 })
 	}
+	u.wantMedianOnTarget()
 }
 
 func (u *pictureUnit) playRequest() {
