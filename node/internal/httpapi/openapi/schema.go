@@ -86,7 +86,11 @@ func (s schemas) orNull(t reflect.Type) object {
 
 // schemaName returns the name of a type, with its package unless that is wire.
 func schemaName(t reflect.Type) string {
-	return strings.TrimPrefix(path.Base(t.PkgPath())+"."+t.Name(), "wire.")
+	pkg := path.Base(t.PkgPath())
+	if pkg == "statement" { // its schemas were released under the names of their aliases
+		pkg = "compliance"
+	}
+	return strings.TrimPrefix(pkg+"."+t.Name(), "wire.")
 }
 
 func (s schemas) reference(t reflect.Type) object {
