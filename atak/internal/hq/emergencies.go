@@ -153,9 +153,28 @@ func (em *Emergencies) Run(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		}
+		em.exportChangesUntil(ctx, pause, changed, exports)
+	}
+}
+
+// exportChangesUntil waits for the pause between two steps. A new SOS must not wait for that, so
+// changes are exported meanwhile. Imports do wait, which gives those in the queue time to be stored.
+func (em *Emergencies) exportChangesUntil(ctx context.Context, pause <-chan time.Time, changed <-chan struct{}, exports *emergencyExports) {
+	for {
 		select {
 		case <-pause:
+			return
 		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+		changed = em.config.Changed()
+		host, err := em.config.Open(ctx)
+		if err != nil {
+			continue // the next step reports it
+		}
+		if all, _, err := host.Emergencies(ctx); err == nil {
+			exports.step(ctx, host, em.conn.Load(), all)
 		}
 	}
 }
