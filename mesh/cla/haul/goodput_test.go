@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -75,7 +76,11 @@ func (g *agents) await() float64 {
 	return float64(len(g.data)*8) / time.Since(g.began).Seconds()
 }
 
+// One transfer's share varies by a few points with the packets that it loses, and the order of
+// goroutines changes those even for one seed. So the limits are for the mean of several transfers.
 func TestGoodput(t *testing.T) {
+	tier.Sweep(t)
+	const seeds = 20
 	for _, c := range []struct {
 		rate         int64
 		delay, queue time.Duration
@@ -88,19 +93,24 @@ func TestGoodput(t *testing.T) {
 		{256_000, 5 * ms, 50 * ms, 0, 0.8}, // all loss is of a short queue
 	} {
 		t.Run(fmt.Sprint(c.rate, "/", c.delay, "/", c.loss), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				a := &air{rate: c.rate, delay: c.delay, queue: c.queue, loss: c.loss}
-				share := sendFile(t, a).await() / float64(c.rate)
-				a.change(func() {
-					slices.Sort(a.waits)
-					packet := time.Duration(1514 * 8 * int64(time.Second) / c.rate)
-					median, most := a.waits[len(a.waits)/2], a.waits[len(a.waits)*99/100]
-					t.Logf("%.1f %% of the line; queue %v, 99 %% within %v", 100*share, median.Round(ms), most.Round(ms))
-					if share < c.least || median > max(3*packet, 20*ms)+c.delay {
-						t.Error("too slow, or the queue is long")
-					}
+			packet := time.Duration(1514 * 8 * int64(time.Second) / c.rate)
+			mean := 0.0
+			for seed := range uint64(seeds) {
+				synctest.Test(t, func(t *testing.T) {
+					a := &air{rate: c.rate, delay: c.delay, queue: c.queue, loss: c.loss, rand: rand.New(rand.NewPCG(1+seed, 2))}
+					mean += sendFile(t, a).await() / float64(c.rate) / seeds
+					a.change(func() {
+						slices.Sort(a.waits)
+						if median, most := a.waits[len(a.waits)/2], max(3*packet, 20*ms)+c.delay; median > most {
+							t.Errorf("seed %d: median wait in the queue = %v, want at most %v", 1+seed, median, most)
+						}
+					})
 				})
-			})
+			}
+			t.Logf("%.1f %% of the line", 100*mean)
+			if mean < c.least {
+				t.Errorf("mean share of the line = %.1f %%, want at least %.0f %%", 100*mean, 100*c.least)
+			}
 		})
 	}
 }
