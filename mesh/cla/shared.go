@@ -19,7 +19,7 @@ type Shared interface {
 
 // SharedStatus is what a broadcast channel offers to live traffic.
 type SharedStatus struct {
-	RateBps uint64
+	RateBps uint64 // the highest of the last half minute, for the cost of routes
 	// Streams is how many streams of push-to-talk fit, with their repair, in per cent.
 	Streams int
 	Repair  time.Duration // how long the repair of a lost packet takes

@@ -140,7 +140,7 @@ func (e *Engine) watchesLinks() bool {
 	if len(e.talk.state) == 0 {
 		return false
 	}
-	roomy := e.planSpeech().share <= roomyShare
+	roomy := e.roomy()
 	return slices.ContainsFunc(e.near.all, func(n *neighbour) bool {
 		weak := metric{self: e.cfg.Self, bothWays: true}.inbound(n) > 1
 		return n.talks && (roomy || weak)

@@ -409,11 +409,46 @@ func TestLossesThatSpeechAvoidsStillCountForMessages(t *testing.T) {
 
 func TestTheStatedRateFollowsAFastChannel(t *testing.T) {
 	s := newWorld(t, radio{nodes: 1, bps: 1_000_000}, 1).all[0]
-	for _, rate := range []int64{125_000, 500_000, 200_000} {
+	for i, rate := range []int64{125_000, 500_000, 200_000} {
 		s.meter.adopt(rate)
-		if got, _ := s.TalkStatus(0); got.Streams != maxStreams || got.Rate != rate {
+		if got, _ := s.TalkStatus(Time(i) * 2 * capacitySpan); got.Streams != maxStreams || got.Rate != rate {
 			t.Errorf("the status has %d streams at %d B/s, want %d at %d", got.Streams, got.Rate, maxStreams, rate)
 		}
+	}
+}
+
+func TestRoutesOfTalkIgnoreADipOfTheRateAndFollowAFall(t *testing.T) {
+	const fast, slow = 125_000, 8_000
+	for fall := 60 * sec; fall < 60*sec+capacitySpan; fall += sec {
+		s := newWorld(t, radio{nodes: 1, bps: 1_000_000}, 1).all[0]
+		s.meter.adopt(fast)
+		for now := Time(0); now < fall; now += sec {
+			s.TalkStatus(now)
+		}
+		s.meter.adopt(slow)
+		for since := Time(0); since < 3*capacitySpan; since += sec {
+			got, _ := s.TalkStatus(fall + since)
+			avoidsFairLinks := s.speechMetric().squared
+			switch {
+			case got.Streams == maxStreams:
+				t.Fatalf("%v after a fall, %d streams still fit, want fewer at once", since, got.Streams)
+			case since < capacitySpan && (got.Rate != fast || !avoidsFairLinks):
+				t.Fatalf("%v after a fall, routes count on %d B/s and avoid fair links: %t; want %d and true", since, got.Rate, avoidsFairLinks, fast)
+			case since >= 2*capacitySpan && (got.Rate != slow || avoidsFairLinks):
+				t.Fatalf("%v after a fall, routes count on %d B/s and avoid fair links: %t; want %d and false", since, got.Rate, avoidsFairLinks, slow)
+			}
+		}
+	}
+}
+
+func TestRoutesOfTalkFollowASteepFallAtOnce(t *testing.T) {
+	const fast, slow = 125_000, 2_000
+	s := newWorld(t, radio{nodes: 1, bps: 1_000_000}, 1).all[0]
+	s.meter.adopt(fast)
+	s.TalkStatus(0)
+	s.meter.adopt(slow)
+	if got, _ := s.TalkStatus(sec); got.Rate != slow || s.speechMetric().squared {
+		t.Errorf("routes count on %d B/s and avoid fair links: %t; want %d and false", got.Rate, s.speechMetric().squared, slow)
 	}
 }
 

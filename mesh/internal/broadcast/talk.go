@@ -65,8 +65,8 @@ type TalkStatus struct {
 	// Streams is how many streams of speech for all neighbours fit, in per cent. The status
 	// changes only when Streams or Rate has taken a large step.
 	Streams int
-	// Rate is the channel's, in bytes per second, and Repair how long the repair of a lost packet
-	// takes.
+	// Rate is the channel's highest of late, in bytes per second, for the cost of routes. Repair is
+	// how long the repair of a lost packet takes.
 	Rate   int64
 	Repair time.Duration
 	// Blocked says that no further speech can be sent now: some has lately waited too long, calls
@@ -78,8 +78,10 @@ type TalkStatus struct {
 func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	plan, t := e.planSpeech(), &e.talk
 	streams := min(max(speechLimit*100/plan.share, 1), maxStreams)
-	if largeStep(int64(streams), int64(t.status.Streams)) || largeStep(e.meter.rate, t.status.Rate) {
-		t.status = TalkStatus{Streams: streams, Rate: e.meter.rate, Repair: (plan.period + 2*plan.air).Round(50 * time.Millisecond)}
+	t.capacity.note(now, capacity{plan.share, e.meter.rate})
+	rate := t.capacity.best().rate
+	if largeStep(int64(streams), int64(t.status.Streams)) || largeStep(rate, t.status.Rate) {
+		t.status = TalkStatus{Streams: streams, Rate: rate, Repair: (plan.period + 2*plan.air).Round(50 * time.Millisecond)}
 	}
 	s, until = t.status, never
 	calls := e.CallShare(now)
@@ -96,7 +98,7 @@ func largeStep(a, b int64) bool { return 5*max(a, b) > 6*min(a, b) }
 // speechMetric avoids fair links only on a channel with room to spare. On a fuller one their losses
 // are often collisions, to which a relay would add.
 func (e *Engine) speechMetric() metric {
-	return metric{self: e.cfg.Self, bothWays: true, squared: e.planSpeech().share <= roomyShare}
+	return metric{self: e.cfg.Self, bothWays: true, squared: e.roomy()}
 }
 
 // WeakLinks returns the neighbours whose link is not good in both directions. The value is how

@@ -84,6 +84,8 @@ type talker struct {
 	pause   filePause
 	status  TalkStatus
 
+	capacity recentCapacity
+
 	frames, control, states, requests limit.Bucket
 }
 
