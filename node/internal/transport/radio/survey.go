@@ -6,6 +6,7 @@ import (
 	"time"
 
 	shares "outrider/mesh/airtime"
+	"outrider/node/internal/base/backoff"
 )
 
 const (
@@ -115,7 +116,7 @@ func (s *station) compare(p *peer, h header, rate uint64, fresh bool, now time.T
 		s.concluded(fast, now)
 	case h.Verdict != v.verdict:
 		if v.requests == 0 && p.current && h.Flags&flagUnanswered == 0 {
-			advance(&v.next, later(s.turn(now), v.ended.Add(checkPause/5<<v.flaps)))
+			advance(&v.next, later(s.turn(now), v.ended.Add(v.flapPause()/5)))
 		}
 	case h.Flags&flagMeasured != 0 && v.requests == 0 && p.current && s.saying(thin+fast-v.verdict, now) == 0:
 		v.ended, v.next = now, now.Add(s.checkInterval(now))
@@ -134,9 +135,15 @@ func (s *station) recheck(now time.Time) {
 	}
 }
 
+// flapPauses spaces the measurements of an interface whose verdict keeps changing.
+var flapPauses = backoff.Exponential{Min: checkPause, Max: 64 * checkPause}
+
+// flapPause is checkPause, doubled for each flap.
+func (v *survey) flapPause() time.Duration { return flapPauses.After(v.flaps + 1) }
+
 // recheckPause is the least time between two measurements. It keeps them to their share of a thin channel.
 func (s *station) recheckPause() time.Duration {
-	pause := checkPause << s.survey.flaps
+	pause := s.survey.flapPause()
 	if s.survey.verdict == fast {
 		return pause
 	}
@@ -318,7 +325,7 @@ func (s *station) concluded(was verdict, now time.Time) {
 	v := &s.survey
 	if v.verdict != was {
 		if was == thin {
-			v.flaps = min(v.flaps+1, 6)
+			v.flaps++
 			if now.Sub(v.changed) > time.Minute {
 				v.flaps = 0
 			}
