@@ -72,9 +72,5 @@ func (p *Post) finder() paths.Finder {
 	if p.d.Paths != nil {
 		return p.d.Paths
 	}
-	state := observe.Media(p.d.Agent.Neighbours(), p.d.Agent.Channels(), p.d.CoreNode)
-	state.PacketRadio = slices.ContainsFunc(state.Radios, func(r paths.Radio) bool { return r.Packet })
-	neighbours := paths.New(paths.Config{}, state.PacketRadio)
-	neighbours.Update(state)
-	return neighbours
+	return observe.Fixed(observe.Media(p.d.Agent.Neighbours(), p.d.Agent.Channels(), p.d.CoreNode))
 }

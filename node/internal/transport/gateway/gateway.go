@@ -25,6 +25,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/internal/base/paths/observe"
 	"outrider/node/internal/base/sleep"
 	"outrider/node/internal/transport/topology"
 )
@@ -282,7 +283,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
 		s.backlog.rearm(now, s.d.Agent.HeldChanged(), s.backhaul.Progressed())
-		overIP := s.withoutDrives(s.withoutPacketRadios(linked))
+		overIP := s.withoutDrives(withoutPacketRadios(linked, observe.Neighbours(s.d.Agent)))
 		own = s.backhaul.Link().status(s.d.Now())
 		near = s.withoutSilent(s.inTouch(gateways, overIP, now), overIP, now)
 		own.Hears = namesOf(near)

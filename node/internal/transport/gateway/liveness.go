@@ -7,6 +7,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/node/internal/base/paths"
 )
 
 // An idle link to a node that has left looks alive for minutes, and meanwhile nobody would
@@ -34,25 +35,9 @@ func (r *record) hop(linked []identity.NodeID) identity.NodeID {
 // withoutPacketRadios returns the neighbours that something other than a packet radio reaches.
 // Gateways share no work over such a radio: it is slower than their backhauls, and takes
 // many minutes to notice that a neighbour has left.
-func (s *Service) withoutPacketRadios(linked []identity.NodeID) []identity.NodeID {
-	var byPacket, overIP []identity.NodeID
-	for _, c := range s.d.Agent.Channels() {
-		if c.Packet {
-			byPacket = append(byPacket, c.Neighbours...)
-		} else {
-			overIP = append(overIP, c.Neighbours...)
-		}
-	}
-	if len(byPacket) == 0 {
-		return linked
-	}
-	for _, n := range s.d.Agent.Neighbours() {
-		if n.Class != cla.Radio { // the neighbours on all channels are listed with that class
-			overIP = append(overIP, n.Peer)
-		}
-	}
+func withoutPacketRadios(linked []identity.NodeID, ways paths.Finder) []identity.NodeID {
 	return slices.DeleteFunc(slices.Clone(linked), func(id identity.NodeID) bool {
-		return slices.Contains(byPacket, id) && !slices.Contains(overIP, id)
+		return ways.To(paths.Reader{Nodes: []identity.NodeID{id}}).Packet
 	})
 }
 

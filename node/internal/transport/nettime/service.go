@@ -11,13 +11,14 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
 	"outrider/mesh"
 	"outrider/mesh/identity"
 	"outrider/node/clocks"
+	"outrider/node/internal/base/paths"
+	"outrider/node/internal/base/paths/observe"
 	"outrider/offline/roster"
 )
 
@@ -108,7 +109,7 @@ func (s *Service) round(ctx context.Context) (wait time.Duration) {
 		return member || admins[id] // an admin's node needs the time to renew its own certificate
 	})
 	neighbours := s.d.Neighbours()
-	window := s.window(len(neighbours))
+	window := answerWindow(neighbours, observe.Neighbours(s.d.Agent))
 	now := s.d.Agent.Elapsed()
 
 	s.mu.Lock()
@@ -189,14 +190,13 @@ func (s *Service) judgeSigners(admins map[identity.NodeID]bool) {
 	}
 }
 
-// window returns the time in which this node and its neighbours can each send a note.
-func (s *Service) window(neighbours int) time.Duration {
-	windows := []time.Duration{time.Duration(neighbours+1) * minTurn}
-	for _, c := range s.d.Agent.Channels() {
-		if c.RateBps > 0 {
-			turn := 8 * turnBytes * time.Second / time.Duration(c.RateBps)
-			windows = append(windows, time.Duration(len(c.Neighbours)+1)*turn)
-		}
+// answerWindow returns the time in which this node and its neighbours can each send a note.
+func answerWindow(neighbours []identity.NodeID, ways paths.Finder) time.Duration {
+	window := time.Duration(len(neighbours)+1) * minTurn
+	if len(neighbours) > 0 {
+		channel := ways.To(paths.Reader{Nodes: neighbours}).Channel
+		turn := paths.Path{RateBps: channel.RateBps}.Airtime(turnBytes)
+		window = max(window, time.Duration(channel.Nodes)*turn)
 	}
-	return min(slices.Max(windows), tolerance/2) // a later answer could confirm nothing
+	return min(window, tolerance/2) // a later answer could confirm nothing
 }

@@ -2,6 +2,7 @@
 package observe
 
 import (
+	"slices"
 	"time"
 
 	"outrider/mesh"
@@ -9,6 +10,27 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/internal/base/paths"
 )
+
+// An Agent reports the contacts of a node.
+type Agent interface {
+	Neighbours() []mesh.Neighbour
+	Channels() []mesh.ChannelStatus
+}
+
+// Neighbours returns the paths to the agent's neighbours at this moment. It suits a caller that acts
+// on a new contact at once, before the node's paths.Service has observed it. The core counts as a
+// neighbour like any other.
+func Neighbours(agent Agent) paths.Finder {
+	return Fixed(Media(agent.Neighbours(), agent.Channels(), identity.NodeID{}))
+}
+
+// Fixed returns the paths over some media. They never change.
+func Fixed(media paths.State) paths.Finder {
+	media.PacketRadio = slices.ContainsFunc(media.Radios, func(r paths.Radio) bool { return r.Packet })
+	s := paths.New(paths.Config{}, media.PacketRadio)
+	s.Update(media)
+	return s
+}
 
 // Media describes the agent's links and channels. The core is the neighbour with that ID. A USB drive is no path.
 func Media(neighbours []mesh.Neighbour, channels []mesh.ChannelStatus, core identity.NodeID) (s paths.State) {
