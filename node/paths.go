@@ -2,16 +2,21 @@ package node
 
 import (
 	"context"
-	"slices"
 
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/internal/admin/status"
 	"outrider/node/internal/base/paths"
 	"outrider/node/internal/base/paths/observe"
 	"outrider/node/uplink"
+	"outrider/store"
+)
+
+// The store keeps the kind of the last path to a neighbour, for a node that is alone after a restart.
+const (
+	bucketPaths, keyNearest  = "paths", "nearest"
+	nearestSlow, nearestFast = "slow", "fast"
 )
 
 func (n *member) newPaths() *paths.Service {
@@ -19,17 +24,43 @@ func (n *member) newPaths() *paths.Service {
 	if class := n.cfg.LinkClass(); class == cla.Radio {
 		cfg.ProfileBps = p2p.ProfileOf(class).RateBps
 	}
-	return paths.New(cfg, n.radios.Any())
+	s := paths.New(cfg, n.radios.Any())
+	switch n.storedNearest() {
+	case nearestSlow:
+		s.RememberNearest(p2p.ProfileOf(cla.Radio).RateBps)
+	case nearestFast:
+		s.RememberNearest(0)
+	}
+	return s
 }
 
-// followPaths keeps the paths up to date until ctx ends.
-func (n *member) followPaths(ctx context.Context) error {
-	contacts, _ := n.reach.Contacts(ctx) // without them, the node assumes what its radios suggest
-	notByRadio := func(k status.Contact) bool { return k.Class != cla.Radio.String() }
-	if len(contacts) > 0 && !slices.ContainsFunc(contacts, notByRadio) {
-		n.paths.RememberNearest(p2p.ProfileOf(cla.Radio).RateBps)
+// storedNearest returns "" if nothing is stored or readable. The node then assumes what its radios suggest.
+func (n *member) storedNearest() string {
+	value, _ := n.store.Get(bucketPaths, keyNearest)
+	return string(value)
+}
+
+// keepNearest stores whether the best path to a neighbour is slow, until ctx ends.
+func (n *member) keepNearest(ctx context.Context) error {
+	stored := n.storedNearest()
+	for {
+		changed := n.paths.Changed()
+		nearest, kind := n.paths.Nearest(), nearestFast
+		if nearest.Slow() {
+			kind = nearestSlow
+		}
+		if nearest.Known && kind != stored {
+			// After an error, the next change tries again.
+			if n.store.Stage(ctx, store.PutKV{Bucket: bucketPaths, Key: keyNearest, Value: []byte(kind)}) == nil {
+				stored = kind
+			}
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
 	}
-	return n.paths.Run(ctx, n.observeContacts)
 }
 
 // observeContacts returns what the paths are derived from.

@@ -62,7 +62,8 @@ func (s *Service) To(readers ...Reader) Path { return s.latest().to(readers) }
 // returns the last such path.
 func (s *Service) Nearest() Path { return s.latest().nearest }
 
-// RememberNearest sets the rate of the last contact before a restart, for Nearest. Call it before Run.
+// RememberNearest sets the rate of the last contact before a restart, for Nearest: 0 if it was fast.
+// Call it before Run.
 func (s *Service) RememberNearest(rateBps uint64) {
 	o := *s.current.Load()
 	o.nearest = Path{RateBps: rateBps}
