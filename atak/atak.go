@@ -230,6 +230,11 @@ type File struct {
 	// whether a client of every recipient has it.
 	NotFetchedBy string
 	Fetched      bool
+
+	// For an outgoing picture on a slow path: the message that a reduced copy stands for, or that
+	// no copy could be made.
+	FullPicture MessageID
+	NotReduced  bool
 }
 
 // A Position is a device's location, with what the device reports about itself.

@@ -90,10 +90,12 @@ func (us *userSession) sendChat(ctx context.Context, c *client, device string, t
 	if to.ID == "" { // some clients give each member's copy its own uid
 		name = device + "." + id
 	}
-	msg, err := us.sendText(ctx, to, e.Find("remarks").Text, idempotencyKey("chat", name, to), id)
+	text := e.Find("remarks").Text
+	msg, err := us.sendText(ctx, to, text, idempotencyKey("chat", name, to), id)
 	if err != nil {
 		return err
 	}
+	us.answerPictureRequest(ctx, c, msg, text)
 	us.receipts.remember(c, msg, sent{To: to, ID: id, Chat: [4]string{chat.Attr("chatroom"), chat.Attr("id"), chat.Attr("parent"), chat.Attr("groupOwner")}})
 	return nil
 }

@@ -28,7 +28,23 @@ type sent struct {
 	Size   int64     `json:",omitempty"`
 	Secret []byte    `json:",omitempty"` // hash and tag, encrypted so that they are erased with the message
 
+	FullPicture bool `json:",omitempty"` // it follows a reduced copy, which has its own record
+	NotReduced  bool `json:",omitempty"` // as in File
+
 	hash, tag string
+}
+
+// subject names a file at the beginning of a notice. A full picture also gets its time, because it
+// can expire days later, and its tag is erased with it.
+func (s sent) subject() string {
+	tag := ""
+	if s.tag != "" {
+		tag = " “" + s.tag + "”"
+	}
+	if s.FullPicture {
+		return "Your full picture" + tag + " of " + s.At.UTC().Format("Jan 2 15:04") + " UTC"
+	}
+	return "Your file" + tag
 }
 
 func (s sent) isRecent(now time.Time) bool { return now.Sub(s.At).Abs() < waitingTime }
@@ -126,6 +142,9 @@ func (rt *receiptTracker) progress(m Message) {
 func (rt *receiptTracker) countFailure(m Message, clients []*client) {
 	for _, c := range clients {
 		if s, ok := rt.registry.sent(rt.user, c.key(), m); ok {
+			if s.FullPicture {
+				return // the reduced copy counts for the offer, and nobody may have requested more
+			}
 			kind := stream.Chat
 			if s.File {
 				kind = stream.File
@@ -147,11 +166,13 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 		}
 	}
 	say := func(what, text string) { add(what, c.notice(key(what), text)) }
-	to, file := cmp.Or(s.To.Name, "the group"), "Your file"
-	if s.tag != "" {
-		file += " “" + s.tag + "”"
+	to, file := cmp.Or(s.To.Name, "the group"), s.subject()
+	delivered := m.Delivered || m.Read
+	if s.NotReduced && !delivered && m.Failed == "" {
+		say("not-reduced", file+" goes to "+to+" at full size over a slow radio, because no reduced copy could be made. "+
+			"To be faster, send a smaller picture and recall this one in the web app.")
 	}
-	switch delivered := m.Delivered || m.Read; {
+	switch {
 	case s.File && m.File.NotFetchedBy != "":
 		who := m.File.NotFetchedBy
 		if s.ID != "" {
@@ -172,8 +193,8 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 		}
 		if m.File.Reduced {
 			say("reduced", file+" has reached "+to+" as a reduced copy, because the radio is slow. "+
-				"The full picture is sent separately; only the web app shows whether it arrives.")
-		} else if has(key("waits")) {
+				"The full picture is sent separately, and may wait for a request. You will be told whether it arrives.")
+		} else if s.FullPicture || has(key("waits")) {
 			say("arrived", file+" has reached "+to+".")
 		}
 	case s.File && m.Failed != "":
@@ -181,7 +202,7 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 			add("refused", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, m.Failed))
 		}
 		say("failed", file+" does not reach "+to+": "+m.Failed)
-	case s.File && !s.isRecent(c.env.cfg.Now()):
+	case s.File && !s.FullPicture && !s.isRecent(c.env.cfg.Now()):
 		say("waits", file+" is stored on the node and waits for a link to "+to+", or for them to connect. You will be told when it has arrived.")
 	case delivered:
 		at := conversation{s.Chat[0], s.Chat[1], s.Chat[2], s.Chat[3]}

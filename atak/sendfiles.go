@@ -108,6 +108,6 @@ func (us *userSession) sendFile(ctx context.Context, o queuedOffer) error {
 	if o.WantsAck {
 		s.ID = o.Ack
 	}
-	us.receipts.rememberFor(o.Device, MessageID(id), s)
+	us.rememberOffer(ctx, o.Device, MessageID(id), s)
 	return nil
 }

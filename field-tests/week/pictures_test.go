@@ -28,7 +28,7 @@ import (
 
 // TestPictures sends photos of 8 megapixels over a radio with 10 % loss, and at 9.6 kb/s with 100 ms of keying.
 // Node 0 sends, and node 1 reads. In the row "bridged", node 0 is on a LAN with node 2, which has
-// the radio. PICTURES_SEED repeats a run.
+// the radio. In "mixed", node 0 reaches node 2 on a second, fast radio. PICTURES_SEED repeats a run.
 func TestPictures(t *testing.T) {
 	rows := map[string]struct {
 		bps     int
@@ -41,6 +41,9 @@ func TestPictures(t *testing.T) {
 		"64k":     {64_000, 0, false, 10 * time.Second, (*pictureUnit).playRequest},
 		"bridged": {64_000, 0, true, 10 * time.Second, (*pictureUnit).playRequest},
 		"faster":  {64_000, 0, false, 10 * time.Second, (*pictureUnit).playFasterRadio},
+		"expiry":  {64_000, 0, false, 10 * time.Second, (*pictureUnit).playExpiry},
+		"no-copy": {64_000, 0, false, 10 * time.Second, (*pictureUnit).playNoCopy},
+		"mixed":   {64_000, 0, false, 10 * time.Second, (*pictureUnit).playMixedRoom},
 	}
 	row, ok := rows[os.Getenv("PICTURES_ROW")]
 	if !ok {
@@ -60,6 +63,10 @@ func TestPictures(t *testing.T) {
 		plan.Nodes = 3
 		plan.Nets[0].Nodes = []int{1, 2}
 		plan.Nets = append(plan.Nets, exercise.Net{Name: "site", Nodes: []int{0, 2}})
+	}
+	if os.Getenv("PICTURES_ROW") == "mixed" {
+		plan.Nodes = 3
+		plan.Nets = append(plan.Nets, exercise.Net{Name: "fast", Nodes: []int{0, 2}, Radio: exercise.Radio{Bps: 1_000_000}})
 	}
 	photo := terrain(t, seed)
 	inVirtualTime(t, func(t *testing.T, dir string, pool realTimePool, log *slog.Logger) {
@@ -286,17 +293,35 @@ func (u *pictureUnit) offered(c *takclient.Client, name string, most time.Durati
 	return photo, marker
 }
 
-// quickPic sends a Quick Pic, checks that only its reduced copy arrives, and returns the reader's device.
-func (u *pictureUnit) quickPic() *takclient.Client {
-	sender, reader := u.connectTAK(0), u.connectTAK(1)
-	time.Sleep(2 * time.Minute)
+// told waits until a device gets a chat text with all these parts, and returns it.
+func (u *pictureUnit) told(c *takclient.Client, parts ...string) string {
+	u.t.Helper()
+	ctx, cancel := context.WithTimeout(u.t.Context(), 5*time.Minute)
+	defer cancel()
+	e, err := c.Wait(ctx, fmt.Sprintf("a notice with %q", parts), func(e takclient.Received) bool {
+		remarks := e.Find("remarks")
+		return remarks != nil && !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(remarks.Text, part) })
+	})
+	u.must(err)
+	return e.Find("remarks").Text
+}
+
+// share sends the photo as a Quick Pic to node 1.
+func (u *pictureUnit) share(sender *takclient.Client) {
 	marker := takclient.Event("picture-1", "b-i-x-i", "h-g-i-g-o", 24*time.Hour, cot.E("contact", "callsign", "RAVEN.1"))
 	var pkg bytes.Buffer
 	files := []datapkg.File{{Path: "a/marker.cot", Data: marker.XML()}, {Path: "b/ford.jpg", Data: u.photo}}
 	u.must(datapkg.Make(&pkg, datapkg.Manifest{UID: takclient.NewID(), Name: "RAVEN.1"}, files))
-	start := time.Now()
 	_, err := sender.Share(u.t.Context(), "RAVEN.1.zip", pkg.Bytes(), exercise.Name(1))
 	u.must(err)
+}
+
+// quickPic sends a Quick Pic, checks that only its reduced copy arrives, and returns both devices.
+func (u *pictureUnit) quickPic() (sender, reader *takclient.Client) {
+	sender, reader = u.connectTAK(0), u.connectTAK(1)
+	time.Sleep(2 * time.Minute)
+	start := time.Now()
+	u.share(sender)
 	small, remarked := u.offered(reader, "ford-reduced.jpg", 10*time.Minute)
 	took := time.Since(start)
 	u.wantUsable("a Quick Pic", took)
@@ -308,13 +333,7 @@ func (u *pictureUnit) quickPic() *takclient.Client {
 		u.t.Errorf("marker = %s, want the sender's, with a remark on how to get the full picture", remarked)
 	}
 
-	ctx, cancel := context.WithTimeout(u.t.Context(), 5*time.Minute)
-	defer cancel()
-	_, err = sender.Wait(ctx, "the notice of the reduction", func(e takclient.Received) bool {
-		remarks := e.Find("remarks")
-		return remarks != nil && strings.Contains(remarks.Text, "as a reduced copy")
-	})
-	u.must(err)
+	u.told(sender, "as a reduced copy")
 
 	time.Sleep(2 * time.Minute)
 	air := u.NetAirtime(0)
@@ -326,7 +345,7 @@ func (u *pictureUnit) quickPic() *takclient.Client {
 	if m := u.file(0, "ford.jpg"); m.State == "delivered" || m.ReasonCode != "file_on_request" {
 		u.t.Errorf("the sender sees %s for the reason %q, want it undelivered and file_on_request", m.State, m.ReasonCode)
 	}
-	return reader
+	return sender, reader
 }
 
 func (u *pictureUnit) wantFull(reader *takclient.Client, most time.Duration) {
@@ -359,18 +378,27 @@ func (u *pictureUnit) postPhotos() {
 }
 
 func (u *pictureUnit) playRequest() {
-	reader := u.quickPic()
+	sender, reader := u.quickPic()
 	contact, err := reader.Wait(u.t.Context(), "the sender", func(e takclient.Received) bool { return e.Callsign() == exercise.Name(0) })
 	u.must(err)
-	u.must(reader.Chat(takclient.Somebody{UID: contact.UID, Callsign: contact.Callsign()}, takclient.NewID(), "#full Ford"))
+	write := func(text string) {
+		u.must(reader.Chat(takclient.Somebody{UID: contact.UID, Callsign: contact.Callsign()}, takclient.NewID(), text))
+	}
+	write("#full bridge")
+	u.told(reader, "Nothing to request: no such picture")
+	write("#full Ford")
+	u.t.Log(u.told(reader, "Requested “ford.jpg”", "from "+exercise.Name(0), "takes about"))
 	took := u.await("the answer to the request", firstChunkWithin, func() bool { return u.file(1, "ford.jpg").File.Have > 0 })
 	u.t.Logf("the picture began %.0f s after the request", took.Seconds())
 	u.wantFull(reader, 30*time.Minute)
+	u.told(sender, "Your full picture “RAVEN.1", "has reached "+exercise.Name(1))
+	write("#full")
+	u.told(reader, "“ford.jpg” has already arrived")
 	u.postPhotos()
 }
 
 func (u *pictureUnit) playFastContact() {
-	reader := u.quickPic()
+	_, reader := u.quickPic()
 	u.setInRange(func(int, int) bool { return true })
 	u.wantFull(reader, 10*time.Minute)
 	u.setInRange(func(int, int) bool { return false })
@@ -380,7 +408,64 @@ func (u *pictureUnit) playFastContact() {
 
 // playFasterRadio raises the channel's rate. It stays a radio, so the reader's node has to request the picture.
 func (u *pictureUnit) playFasterRadio() {
-	reader := u.quickPic()
+	_, reader := u.quickPic()
 	u.channels[0].Tune(exercise.Radio{Bps: 1_000_000}, func(int, int) bool { return true })
 	u.wantFull(reader, time.Hour)
+}
+
+// playExpiry lets a picture expire that nobody requests, while its sender's device is away.
+func (u *pictureUnit) playExpiry() {
+	u.quickPic()
+	expires := u.file(0, "ford.jpg").Expires
+	u.stopAll()
+	time.Sleep(time.Until(expires.Time) + time.Hour)
+	u.start(0)
+	u.t.Log(u.told(u.connectTAK(0), "Your full picture", "does not reach "+exercise.Name(1), "expired"))
+}
+
+// playNoCopy sends a photo that cannot be decoded.
+func (u *pictureUnit) playNoCopy() {
+	sender, reader := u.connectTAK(0), u.connectTAK(1)
+	time.Sleep(2 * time.Minute)
+	u.photo = u.photo[:200_000]
+	u.share(sender)
+	u.told(sender, "no reduced copy could be made")
+	if !u.file(0, "ford.jpg").File.NotReduced {
+		u.t.Error("the sender's message lacks not_reduced, want it")
+	}
+	u.wantFull(reader, 10*time.Minute)
+}
+
+// playMixedRoom shows that the fast reader's automatic request also brings the picture to the slow
+// reader, and that texts overtake it there.
+func (u *pictureUnit) playMixedRoom() {
+	ctx := u.t.Context()
+	var room wire.Room
+	group := wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new("Mixed")}, Group: true, Members: []string{exercise.Name(1), exercise.Name(2)}}
+	u.must(u.apis[0].Do(ctx, "POST", "/v1/rooms", group, &room))
+	time.Sleep(5 * time.Minute)
+	path := "/v1/photos?name=ford.jpg&on_request=1&in=" + room.In
+	answer, err := u.apis[0].Send(ctx, wire.Request{Method: "POST", Path: path, Type: "image/jpeg", Body: bytes.NewReader(u.photo), Size: int64(len(u.photo))})
+	u.must(err)
+	answer.Body.Close()
+	if got := u.file(0, "ford.jpg").ReasonCode; got != "file_on_request" {
+		u.t.Fatalf("the sender sees the reason %q, want file_on_request", got)
+	}
+	start := time.Now()
+	u.await("the fast reader's picture", firstChunkWithin, func() bool { return u.file(2, "ford.jpg").File.Complete })
+	u.t.Logf("the fast reader has it after %.0f s", time.Since(start).Seconds())
+	u.await("a part at the slow reader", firstChunkWithin, func() bool { return u.file(1, "ford.jpg").File.Have > 0 })
+
+	var text wire.Message
+	u.must(u.apis[0].Do(ctx, "POST", "/v1/messages", object{"to": exercise.Name(1), "text": "moving"}, &text))
+	took := u.await("the receipt for a text", 10*time.Minute, func() bool {
+		u.must(u.apis[0].Do(ctx, "GET", "/v1/messages/"+text.ID, nil, &text))
+		return text.State == "delivered"
+	})
+	u.t.Logf("a ROUTINE text is confirmed after %.1f s", took.Seconds())
+	if u.file(1, "ford.jpg").File.Complete {
+		u.t.Error("the picture arrived before the text was confirmed, want the text first")
+	}
+	u.await("the slow reader's picture", 30*time.Minute, func() bool { return u.file(1, "ford.jpg").File.Complete })
+	u.t.Logf("the slow reader has it after %.0f s", time.Since(start).Seconds())
 }

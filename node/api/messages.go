@@ -306,7 +306,7 @@ func messageView(m chat.Message) wire.Message {
 		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete, Changes: f.Changes}
 		v.File.NoInline, v.File.Screenshot = f.NoInline, f.Screenshot
 		v.File.Preview = base64.StdEncoding.EncodeToString([]byte(f.Preview))
-		v.File.Reduced = f.Reduced
+		v.File.Reduced, v.File.NotReduced = f.Reduced, f.NotReduced
 		if !f.ReducedCopy.IsZero() {
 			v.File.ReducedCopy = f.ReducedCopy.String()
 		}

@@ -65,6 +65,6 @@ func photoRoutes(m *router) {
 			"On a slow path a reduced copy of a photo goes first, as a message of its own with the given precedence. Its " +
 			"`file` has `reduced`, and `file.reduced_copy` of the response names it. The photo follows as `routine`. With " +
 			"`on_request=1`, a photo that needs over a minute of airtime has no preview and waits for a recipient's request " +
-			"or a fast path.",
+			"or a fast path. If no copy can be made, the photo goes alone, and its `file` has `not_reduced`.",
 	})
 }

@@ -65,7 +65,10 @@ func (u *account) NoteDownload(ctx context.Context, id atak.MessageID, failed bo
 // fileOf converts the file of a message to the bridge's type.
 func fileOf(m chat.Message) atak.File {
 	f := atak.File{Name: deviceName(m.File), MediaType: m.File.MediaType, Size: int64(m.File.Size), Complete: m.File.Complete, Filed: m.File.Filed, Fetched: m.Fetched}
-	f.Reduced = m.File.Reduced
+	f.Reduced, f.NotReduced = m.File.Reduced, m.File.NotReduced
+	if !m.File.FullPicture.IsZero() {
+		f.FullPicture = atak.MessageID(m.File.FullPicture.String())
+	}
 	if m.Reason.Code == "file_not_fetched" {
 		f.NotFetchedBy = m.Reason.Name
 	}

@@ -104,9 +104,6 @@ func (u *account) SendTextAs(ctx context.Context, to atak.ConversationID, text, 
 		return "", err
 	}
 	m, err := u.session.Send(ctx, chat.Draft{To: id, Text: text, Once: once, ClientID: clientID})
-	if name, ok := parsePictureRequest(text); ok && err == nil {
-		u.requestPicture(ctx, m, name)
-	}
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }
 

@@ -98,6 +98,7 @@ type File struct {
 
 	Reduced     bool   `json:"reduced,omitempty"`      // it is a small copy of a picture, which is another message
 	ReducedCopy string `json:"reduced_copy,omitempty"` // of a picture sent from this node: the message of its small copy
+	NotReduced  bool   `json:"not_reduced,omitempty"`  // of a picture sent from this node: the path is slow, and no small copy could be made
 }
 
 // A Location is a position that was shared.

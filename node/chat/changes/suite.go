@@ -128,7 +128,7 @@ func (c *Changes) converted(ctx context.Context, id chat.MessageID, aes content.
 	t := c.hist.Begin()
 	r.File = &history.FileRecord{
 		Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before, Labels: r.File.Labels,
-		Twin: r.File.Twin, Held: r.File.Held,
+		Twin: r.File.Twin, Held: r.File.Held, NotReduced: r.File.NotReduced,
 	}
 	r.File.Body, t.Err = aes.Encode()
 	c.around.Pin(t, r)

@@ -310,7 +310,10 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	v.Filed = f.Filed
 	v.Reduced = f.Reduced
 	v.OnRequest = f.OnRequest
-	if !f.Reduced {
+	v.NotReduced = r.File.NotReduced
+	if f.Reduced {
+		v.FullPicture = r.File.Twin
+	} else {
 		v.ReducedCopy = r.File.Twin
 	}
 	if !policy.ShowsInline(fs.Cfg.Policies.Policy(fs.User).PreviewTypes, f.Name) {

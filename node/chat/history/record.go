@@ -149,6 +149,8 @@ type FileRecord struct {
 	Twin      chat.MessageID `cbor:"41,keyasint,omitzero"`  // outgoing: the other of the two messages
 	Held      bool           `cbor:"42,keyasint,omitempty"` // outgoing: a reader's request will allow it on radios
 	Requested bool           `cbor:"43,keyasint,omitempty"` // incoming: the user has requested it
+
+	NotReduced bool `cbor:"44,keyasint,omitempty"` // outgoing: its path called for a reduced copy, and it has none
 }
 
 // A SealedRecord identifies a bundle into which a message was encrypted.

@@ -33,6 +33,16 @@ func reducedName(name string) string {
 	return strings.ToValidUTF8(stem, "") + reducedSuffix
 }
 
+// lacksCopy reports whether a picture needs a reduced copy and has none. Only the stored file tells
+// its size, because a picture that does not fit the memory is streamed.
+func lacksCopy(d chat.FileDraft, file *history.FileRecord) bool {
+	if d.ReduceFromBytes == 0 || d.ReducedCopy != "" {
+		return false
+	}
+	manifest, _ := content.ParseFile(file.Body) // this node has just encoded it
+	return manifest.Seal.Size >= d.ReduceFromBytes
+}
+
 // sendPicture is SendFile for a draft with a ReducedCopy. It returns the message of the picture.
 func (sn *sender) sendPicture(ctx context.Context, d chat.FileDraft, a delivery.Address, r io.Reader) (m chat.Message, err error) {
 	small := chat.FileDraft{To: d.To, Name: reducedName(d.Name), MediaType: "image/jpeg", Screenshot: d.Screenshot, Reduced: true}

@@ -122,6 +122,29 @@ func TestPictureWaitsForARequest(t *testing.T) {
 	}
 }
 
+func TestSenderSeesThatAPictureLacksItsCopy(t *testing.T) {
+	size := uint64(len(picture))
+	for name, c := range map[string]struct {
+		draft chat.FileDraft
+		want  bool
+	}{
+		"no copy":     {chat.FileDraft{ReduceFromBytes: size}, true},
+		"shared blob": {chat.FileDraft{ReduceFromBytes: size, ContentID: "hash"}, true},
+		"small":       {chat.FileDraft{ReduceFromBytes: size + 1}, false},
+		"copy":        {chat.FileDraft{ReduceFromBytes: size, ReducedCopy: "small"}, false},
+		"fast path":   {chat.FileDraft{}, false},
+	} {
+		scene(t, func(t *testing.T, p *pair) {
+			c.draft.To, c.draft.Name = with(p.bob.id), "ford.png"
+			sent := must(p.da.sendPicture(c.draft))
+			p.a.restart()
+			if later := p.da.message(sent.ID); sent.File.NotReduced != c.want || later.File.NotReduced != c.want {
+				t.Errorf("%s: not reduced = %t, and %t after a restart; want %t", name, sent.File.NotReduced, later.File.NotReduced, c.want)
+			}
+		})
+	}
+}
+
 func TestRequestDoesNotOverrideTheSendersSchedule(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		p.da.useSchedules()

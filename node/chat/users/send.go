@@ -182,6 +182,7 @@ func (sn *sender) fillFile(t *history.Tx, r *history.Record, d chat.FileDraft, f
 	r.Type = chat.TypeFile
 	r.Burn = int64(d.Burn / time.Second)
 	r.File = file
+	file.NotReduced = lacksCopy(d, file)
 	sn.changes.Keep(t, r)
 	sn.files.PinOp(t, r)
 	return nil

@@ -141,6 +141,8 @@ type File struct {
 	Reduced     bool      // it is a small copy of a picture, which follows as another message
 	OnRequest   bool      // it was sent to wait for a request or a fast path
 	ReducedCopy MessageID // of a picture that this device has sent: the message with its small copy, if any
+	FullPicture MessageID // of a small copy that this device has sent: the message with the picture
+	NotReduced  bool      // this device has sent it over a slow path without a small copy, because none could be made
 }
 
 // A Location is a shared position.
@@ -268,6 +270,9 @@ type FileDraft struct {
 	ReducedCopy string
 	// OnRequest, with ReducedCopy, keeps the picture off radios until a reader requests it.
 	OnRequest bool
+	// ReduceFromBytes, if not 0, is the size from which this picture needs a ReducedCopy on its path.
+	// If it has that size and no copy, its sender sees File.NotReduced.
+	ReduceFromBytes uint64
 	// Reduced marks the file itself as a small copy of a picture.
 	Reduced bool
 }

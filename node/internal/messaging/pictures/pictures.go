@@ -1,7 +1,8 @@
 // Package pictures sends a reduced copy ahead of a picture that would take long on the path to its
 // readers. The web app, the command line and the TAK bridge all use it.
 //
-// Start with [For]. Failing to make the copy never prevents sending: the picture then goes alone.
+// Start with [For]. Failing to make the copy never prevents sending: the picture then goes alone,
+// and its sender sees chat.File.NotReduced.
 package pictures
 
 import (
@@ -34,6 +35,9 @@ const (
 	minCopyBytes = 10_000
 	maxCopyBytes = 15_000
 )
+
+// overheadFactor is a transfer's duration over its airtime.
+const overheadFactor = 2
 
 // Transfers is the part of a user's chat.Transfers that pictures need.
 type Transfers interface {
@@ -77,7 +81,20 @@ func (p Plan) airtime(size int64) time.Duration {
 	return time.Duration(float64(8*size) / float64(p.rateBps) * float64(time.Second))
 }
 
-func (p Plan) reduces(size int64) bool { return size >= minBytes && p.airtime(size) >= reduceFrom }
+// TransferTime estimates how long a file takes on the path once it moves. It is 0 if no radio is known.
+func (p Plan) TransferTime(size int64) time.Duration { return overheadFactor * p.airtime(size) }
+
+// reduceFromBytes returns the size from which a picture gets a copy, or 0 if none does.
+func (p Plan) reduceFromBytes() uint64 {
+	if p.rateBps == 0 {
+		return 0
+	}
+	return max(minBytes, uint64(float64(p.rateBps)/8*reduceFrom.Seconds()))
+}
+
+func (p Plan) reduces(size int64) bool { return p.rateBps > 0 && uint64(size) >= p.reduceFromBytes() }
+
+func isPicture(d chat.FileDraft) bool { return strings.HasPrefix(d.MediaType, "image/") }
 
 func (p Plan) holds(size int64) bool { return p.mayHold && p.airtime(size) >= holdFrom }
 
@@ -87,9 +104,10 @@ func (p Plan) copyBytes() int {
 
 // AddCopy gives a draft the reduced copy of a prepared picture, if the path calls for one.
 func (p Plan) AddCopy(d *chat.FileDraft, made *photo.Made) {
-	if !p.reduces(made.Size()) {
+	if !isPicture(*d) || !p.reduces(made.Size()) {
 		return
 	}
+	d.ReduceFromBytes = p.reduceFromBytes()
 	small := made.Reduced(p.copyBytes())
 	if small == nil {
 		return
@@ -107,9 +125,10 @@ type SendFunc func(context.Context, chat.FileDraft, io.Reader) (chat.Message, er
 // Send sends body unchanged, after a reduced copy if it is a JPEG or PNG and the path calls for one. On a
 // fast path it streams the body. Otherwise it holds it in memory.
 func (p Plan) Send(ctx context.Context, send SendFunc, d chat.FileDraft, body io.Reader) (chat.Message, error) {
-	if !strings.HasPrefix(d.MediaType, "image/") || !p.reduces(photo.MaxStill) {
+	if !isPicture(d) || !p.reduces(photo.MaxStill) {
 		return send(ctx, d, body)
 	}
+	d.ReduceFromBytes = p.reduceFromBytes()
 	if last := p.Recent.get(d.ContentID); last != nil && p.fits(last) {
 		d.ReducedCopy, d.OnRequest = last.data, last.held
 		return send(ctx, d, body)

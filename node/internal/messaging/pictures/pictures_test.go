@@ -107,6 +107,24 @@ func TestCopyAndHoldFollowThePath(t *testing.T) {
 	}
 }
 
+func TestPictureWithoutACopyIsMarked(t *testing.T) {
+	file := noisy(t, 800, 600)[:100_000] // it cannot be decoded
+	for _, c := range []struct {
+		mediaType     string
+		rateBps, want uint64
+	}{
+		{"image/jpeg", 9600, minBytes},
+		{"image/webp", 64_000, 40_000},
+		{"image/jpeg", 0, 0},
+		{"video/mp4", 9600, 0},
+	} {
+		d := chat.FileDraft{Name: "a", MediaType: c.mediaType}
+		if got := send(t, For(path{rateBps: c.rateBps}, d, true), d, file).ReduceFromBytes; got != c.want {
+			t.Errorf("%s at %d b/s needs a copy from %d bytes, want %d", c.mediaType, c.rateBps, got, c.want)
+		}
+	}
+}
+
 func TestOnePictureIsDecodedOnce(t *testing.T) {
 	d := chat.FileDraft{Name: "a.jpg", MediaType: "image/jpeg", ContentID: "hash"}
 	file, decoded := noisy(t, 800, 600), 0
@@ -167,8 +185,12 @@ func TestOnASmallBoard(t *testing.T) {
 	}
 	defer release()
 	synctest.Test(t, func(t *testing.T) {
-		if got := send(t, plan, d, make([]byte, 20<<20)).ReducedCopy; got != "" {
-			t.Errorf("without memory: a copy of %d bytes, want the file alone", len(got))
+		got := send(t, plan, d, make([]byte, 20<<20))
+		if got.ReducedCopy != "" {
+			t.Errorf("without memory: a copy of %d bytes, want the file alone", len(got.ReducedCopy))
+		}
+		if got.ReduceFromBytes != minBytes {
+			t.Errorf("without memory: it needs a copy from %d bytes, want %d", got.ReduceFromBytes, minBytes)
 		}
 	})
 }

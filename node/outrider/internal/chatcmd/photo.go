@@ -130,8 +130,11 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	return a.WriteErr
 }
 
-// reducedNotice tells the sender of a photo if a reduced copy goes first.
+// reducedNotice tells the sender of a photo if a reduced copy goes first, or should have.
 func reducedNotice(ctx context.Context, a *cli.App, m wire.Message) {
+	if m.File != nil && m.File.NotReduced {
+		a.Printf("the path is slow, and no reduced copy could be made: the photo goes as it is\nto stop it: outrider file cancel %s\n", cli.Clean(m.ID))
+	}
 	if m.File == nil || m.File.ReducedCopy == "" {
 		return
 	}

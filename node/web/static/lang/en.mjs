@@ -239,6 +239,7 @@ export default {
   'file.download': 'Download',
   'file.screenshot': 'Screenshot',
   'file.reduced': 'Reduced picture',
+  'file.not_reduced': 'No reduced copy could be made. The full picture takes the slow path.',
   'file.request': 'Request full picture',
   'file.download_name': 'Download {name}',
   'file.progress': '{n} percent of {name} is here',

@@ -62,7 +62,7 @@ function kept(m) {
   const is = JSON.stringify([m.type, m.text, m.file, m.location, m.call, m.withheld, m.state === 'recalled', m.reason_code === 'expired_unread', requestState(m), extras(m)]);
   const old = document.querySelector(`#messages > [data-id="${CSS.escape(m.id)}"] .content`);
   if (old?.is === is) return old;
-  const marks = ['screenshot', 'reduced'].filter((mark) => m.file?.[mark]).map((mark) => h('p', { class: 'quiet' }, t(`file.${mark}`)));
+  const marks = ['screenshot', 'reduced', 'not_reduced'].filter((mark) => m.file?.[mark]).map((mark) => h('p', { class: 'quiet' }, t(`file.${mark}`)));
   return Object.assign(h('div', { class: 'content' }, content(m), marks, requestState(m) ? fileRequest(m) : null), { is });
 }
 
