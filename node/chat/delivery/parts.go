@@ -25,6 +25,7 @@ import (
 	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
+	"outrider/node/internal/base/paths"
 )
 
 // Parts holds the components that send, receive and expire one user's messages. The session's
@@ -91,6 +92,8 @@ type (
 type Deps struct {
 	Pins *Pins
 	Jobs *Jobs
+	// Ledger holds the airtime of all users of the node. If it is nil, this user has one apart.
+	Ledger *paths.Ledger
 	// View and Row render a message and its conversation for an event.
 	View func(*history.Record) chat.Message
 	Row  func(chat.Update) *chat.Conversation
@@ -105,7 +108,7 @@ func Build(own history.Owner, below epochs.Parts, d Deps) Parts {
 	u.buildLower(own, d)
 	u.buildRows(own, d)
 	u.buildSending(own, d)
-	u.buildReceiving(own)
+	u.buildReceiving(own, d)
 	return *u
 }
 
@@ -208,7 +211,7 @@ func (u *Parts) buildSending(own history.Owner, d Deps) {
 	u.Drawers = newDrawers(own, u)
 }
 
-func (u *Parts) buildReceiving(own history.Owner) {
+func (u *Parts) buildReceiving(own history.Owner, d Deps) {
 	u.Queue = &queue{
 		Owner: own, naps: u.Hist.Naps, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, arch: u.Arch,
 		epochs: u.Epochs, rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks, files: u.Files, lifetimes: u.Lifetimes,
@@ -234,7 +237,7 @@ func (u *Parts) buildReceiving(own history.Owner) {
 		lifetimes: u.Lifetimes, queue: u.Queue, oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations,
 	}
 	u.Presence = &Presence{Owner: own, recs: u.Recs}
-	u.buildRepairs(own)
+	u.buildRepairs(own, d.Ledger)
 	u.Inbox = &inbox{
 		Owner: own, watched: u.Epochs.Watched, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board, arch: u.Arch,
 		epochs: u.Epochs, issuer: u.Issuer, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
@@ -245,13 +248,16 @@ func (u *Parts) buildReceiving(own history.Owner) {
 	}
 }
 
-func (u *Parts) buildRepairs(own history.Owner) {
+func (u *Parts) buildRepairs(own history.Owner, ledger *paths.Ledger) {
+	if ledger == nil {
+		ledger = paths.NewLedger(own.Cfg.PathFinder())
+	}
 	notes := &repairNotes{Owner: own, hist: u.Hist, epochs: u.Epochs, arrived: map[identity.DeviceID][]*arrivedNote{}}
 	u.Repairs = &repairs{
 		Owner: own, notes: notes, nextDevices: u.Progress.nextDevices, outbox: u.Outbox,
 		queries: &queries{
 			Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs, undelivered: u.Undelivered,
-			outbox: u.Outbox, notes: notes, devices: map[identity.DeviceID]*queriedDevice{},
+			outbox: u.Outbox, notes: notes, ledger: ledger, devices: map[identity.DeviceID]*queriedDevice{},
 			heard: map[identity.DeviceID]time.Duration{}, rechecks: map[identity.DeviceID]recheckCount{},
 			barred: map[chat.MessageID][]identity.DeviceID{},
 		},
@@ -260,7 +266,7 @@ func (u *Parts) buildRepairs(own history.Owner) {
 			rooms: u.Rooms, marks: u.Marks, rules: u.Rules, screens: u.Screens, lifetimes: u.Lifetimes, lostRows: u.LostRows,
 			notes: notes, awaited: map[content.MessageName]request{}, costly: map[envelope.EpochID]request{},
 		},
-		notices: &notices{Owner: own, hist: u.Hist, recs: u.Recs, marks: u.Marks, notes: notes},
+		notices: &notices{Owner: own, hist: u.Hist, recs: u.Recs, marks: u.Marks, notes: notes, ledger: ledger},
 		resender: &resender{
 			Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: u.Rooms, screens: u.Screens, undelivered: u.Undelivered,
 			outbox: u.Outbox, progress: u.Progress, confirmations: u.Confirmations,

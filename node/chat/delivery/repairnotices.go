@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/internal/repair"
 	"outrider/node/chat/talk"
+	"outrider/node/internal/base/paths"
 )
 
 // recNotice begins the names of the records that each hold an owedNotice.
@@ -39,15 +40,15 @@ func (o owedNotice) compare(other owedNotice) int { return cmp.Compare(o.Since, 
 // device has lost its data. It owns the recNotice records. Times are by Clock.Elapsed.
 type notices struct {
 	history.Owner
-	hist  *history.History
-	recs  *history.Records
-	marks *talk.Marks
-	notes *repairNotes
+	hist   *history.History
+	recs   *history.Records
+	marks  *talk.Marks
+	notes  *repairNotes
+	ledger *paths.Ledger
 
 	owed      map[identity.DeviceID][]owedNotice // by author, oldest first; nil until loaded
 	next      time.Duration                      // when to review them
 	notBefore time.Duration                      // the earliest next review
-	lastSlow  time.Duration                      // when a notice last took a slow path
 }
 
 func (ns *notices) load() {
@@ -122,11 +123,8 @@ func (ns *notices) reviewAuthor(ctx context.Context, id identity.DeviceID, now t
 	case firstNeeded > 0:
 		return ns.forget(ctx, id, firstNeeded)
 	}
-	if wait := sharedPath(ns.Cfg, author.User).NoticePause(len(page)); wait > 0 {
-		if now < max(page[0].Since, ns.lastSlow)+wait {
-			return nil
-		}
-		ns.lastSlow = now
+	if !ns.ledger.TakeNotice(now, ns.Device, ns.Cfg.PathToUsers(author.User), page[0].Since, len(page)) {
+		return nil
 	}
 	facts := map[int64]repair.Flags{}
 	for _, o := range page {

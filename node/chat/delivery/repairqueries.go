@@ -16,6 +16,7 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/internal/repair"
+	"outrider/node/internal/base/paths"
 )
 
 const (
@@ -64,11 +65,11 @@ type queries struct {
 	undelivered *undelivered
 	outbox      *outbox
 	notes       *repairNotes
+	ledger      *paths.Ledger
 
 	devices        map[identity.DeviceID]*queriedDevice
 	heard          map[identity.DeviceID]time.Duration // when a message of each device was last opened
 	rechecks       map[identity.DeviceID]recheckCount
-	budget         repair.Budget
 	lastReceipt    time.Duration // when a receipt or tally of any device was last opened
 	nextSample     time.Duration
 	devicesChanged bool // findRestored is due
@@ -210,7 +211,8 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	if rec.Before != 0 {
 		return qs.askRecheck(ctx, q, reader, rec, pause)
 	}
-	if wait := qs.budget.Wait(now, sharedPath(qs.Cfg, reader.User), q.urgent); wait > 0 && !q.hurried {
+	path := qs.Cfg.PathToUsers(reader.User)
+	if wait := qs.ledger.QueryWait(now, qs.Device, path, q.urgent); wait > 0 && !q.hurried {
 		q.wake(now + min(wait, pollInterval)) // the path may get faster
 		return nil
 	}
@@ -226,7 +228,7 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 		qs.nextSample = now + sampleInterval
 	}
 	if !q.hurried {
-		qs.budget.Spend()
+		qs.ledger.QuerySent(qs.Device, path, q.urgent)
 	}
 	q.urgent = slices.ContainsFunc(rows, (*history.Record).Urgent)
 	return qs.ask(ctx, q, reader, rec, repair.Note{}, rows)
@@ -235,16 +237,6 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 func (q *queriedDevice) wake(at time.Duration) {
 	q.next = at
 	q.polling = false
-}
-
-// sharedPath is the path to a user, where every node is taken to host as many users as this one.
-func sharedPath(cfg *chat.Config, to identity.UserID) repair.Path {
-	path := pathTo(cfg, 2, to)
-	if path.RateBps > 0 {
-		hosted, _ := cfg.Accounts.Users()
-		path.Senders *= max(1, len(hosted))
-	}
-	return path
 }
 
 // An overdueIndex lists, for each device, up to repair.MaxEntries messages whose receipts are
@@ -358,9 +350,9 @@ func (qs *queries) answered(reader chat.Device, n *repair.Note, result repairRes
 	switch {
 	case rec.Before != 0:
 		q.attempts = 0
-		wait = pathTo(qs.Cfg, 2, reader.User).PagePause()
+		wait = qs.ledger.ReservePage(qs.Cfg.Clock.Elapsed(), qs.Cfg.PathToUsers(reader.User))
 	case n.Recheck(), result.resent > 0, result.confirmed == repair.MaxEntries:
-		qs.budget.Refund()
+		qs.ledger.RefundQuery(qs.Device, qs.Cfg.PathToUsers(reader.User))
 		q.attempts = 0
 		wait = 0
 	case result.confirmed > 0:

@@ -24,7 +24,7 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 	keys := epochs.Build(own, stored, epochs.Deps{Watched: s.watched, Rooms: func() epochs.Rooms { return u.parts.Rooms }})
 	keys.Epochs.Standing.Table = s.formers
 	u.parts = delivery.Build(own, keys, delivery.Deps{
-		Pins: s.pins, Jobs: s.jobs, Locked: u.ifUnlocked,
+		Pins: s.pins, Jobs: s.jobs, Ledger: s.ledger, Locked: u.ifUnlocked,
 		View: func(r *history.Record) chat.Message { return u.views.view(r) },
 		Row:  func(up chat.Update) *chat.Conversation { return u.views.rowAfter(up) },
 	})

@@ -221,6 +221,27 @@ func TestAnAbsentReaderCostsOneQuery(t *testing.T) {
 	})
 }
 
+func TestALoginEarnsNoQueriesOnASlowChannel(t *testing.T) {
+	group(t, 6, "BCDEF", func(t *testing.T, q *squad) {
+		q.onChannel(9600)
+		for _, d := range q.who("BCDEF") {
+			d.node.svc.Lock(d.user.id)
+		}
+		q.says("A", "report")
+		if n := q.notesMade(func() { q.meetFor(10 * time.Minute) }); n != 2 {
+			t.Fatalf("%d queries for five readers who are logged out, want a burst of 2", n)
+		}
+		q.a.svc.Lock(q.one("A").user.id)
+		q.one("A").unlock()
+		if n := q.notesMade(func() { q.meetFor(10 * time.Minute) }); n != 0 {
+			t.Errorf("%d more queries after the author's login, want none", n)
+		}
+		if n := q.notesMade(func() { q.meetFor(2 * time.Hour) }); n != 3 {
+			t.Errorf("%d more queries in two hours, want the other 3", n)
+		}
+	})
+}
+
 func TestAQueryIsReplacedOnceAfterAnUnknownDowntime(t *testing.T) {
 	group(t, 3, "BC", func(t *testing.T, q *squad) {
 		q.b.svc.Lock(q.one("B").user.id)

@@ -6,9 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"time"
 
-	"outrider/mesh/airtime"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
@@ -76,44 +74,6 @@ func TestBoundsOfANote(t *testing.T) {
 		if _, err := parse(must(identity.Marshal(n))); !errors.Is(err, envelope.ErrMalformed) {
 			t.Errorf("%s: error = %v, want %v", name, err, envelope.ErrMalformed)
 		}
-	}
-}
-
-func TestQueriesKeepTheirShare(t *testing.T) {
-	const span = 7 * 24 * time.Hour
-	for _, p := range []Path{{64_000, 8}, {9600, 24}, {1000, 2}} {
-		var b Budget
-		for b.Wait(0, p, false) == 0 {
-			b.Spend()
-		}
-		if wait := b.Wait(0, p, true); wait != 0 {
-			t.Errorf("%+v: an urgent query waits %v behind a burst of others, want 0", p, wait)
-		}
-		var airtime time.Duration
-		for now := time.Duration(0); now < span; now += time.Minute {
-			if b.Wait(now, p, false) == 0 {
-				b.Spend()
-				airtime += p.Airtime(exchangeBytes) * time.Duration(p.Senders)
-			}
-		}
-		if got := float64(airtime) / float64(span); got > 0.002 || got < 0.0019 {
-			t.Errorf("%+v: queries take %.5f of the channel, want just under 0.002", p, got)
-		}
-	}
-}
-
-func TestUrgentQueriesDoNotHoldUpOthers(t *testing.T) {
-	p := Path{32_000, 8}
-	var b Budget
-	sent := 0
-	for ; b.Wait(0, p, true) == 0; sent++ {
-		b.Spend()
-	}
-	if sent != 10 {
-		t.Errorf("%d urgent queries at once, want two bursts of 5", sent)
-	}
-	if got, want := b.Wait(0, p, false), p.round(exchangeBytes, airtime.RepairQueries); got != want {
-		t.Errorf("a routine query waits %v, want %v", got, want)
 	}
 }
 

@@ -28,18 +28,6 @@ const (
 	KeyGrace = 20 * time.Second
 	// backlogBytes is what a slow path may have to carry after an outage before a key gets its turn.
 	backlogBytes = 100_000
-
-	// exchangeBytes is the airtime of a short query, its answer and their two purges.
-	exchangeBytes = 800
-	// pageBytes is a full page of a recheck with its answer.
-	pageBytes = 6000
-	// A notice with its purge has noticeBytes, and entryBytes for each message.
-	noticeBytes, entryBytes = 400, 14
-	// minInterval is the time in which a device earns one query on a fast path.
-	minInterval = 5 * time.Second
-	// A device saves up as many queries as take burstAirtime, within these bounds.
-	burstAirtime       = time.Second
-	minBurst, maxBurst = 2, 32
 )
 
 var (
@@ -91,50 +79,3 @@ func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
 // Backlog returns how much longer it waits for a query of some age. Whatever has held up the query
 // has held up other mail too, which is still arriving.
 func (p Path) Backlog(age time.Duration) time.Duration { return min(age, p.Airtime(backlogBytes)) }
-
-// PagePause returns the pause between two pages of a recheck, which all authors make at once.
-func (p Path) PagePause() time.Duration { return p.round(pageBytes, airtime.RepairPages) }
-
-// NoticePause returns how long a device saves up the airtime for a notice about some messages.
-func (p Path) NoticePause(entries int) time.Duration {
-	return p.round(uint64(noticeBytes+entries*entryBytes), airtime.RepairNotices)
-}
-
-// A Budget is the token bucket that keeps one device's queries within airtime.RepairQueries, and urgent ones
-// within as much again. The zero value is full. It is not safe for concurrent use.
-type Budget struct {
-	spent   float64       // queries that are not earned back
-	reserve float64       // the same for urgent queries beyond the burst
-	at      time.Duration // of the last Wait
-
-	onReserve bool // the query of the last Wait needs the reserve
-}
-
-// Wait returns how long a query has to wait for airtime. Queries for urgent messages have a reserve
-// of the same size, so that neither kind waits for more than one query to be earned.
-func (b *Budget) Wait(now time.Duration, p Path, urgent bool) time.Duration {
-	interval := float64(max(minInterval, p.round(exchangeBytes, airtime.RepairQueries)))
-	earned := float64(now-b.at) / interval
-	b.reserve = max(0, b.reserve-earned)
-	b.at = now
-	burst := float64(min(max(burstAirtime/max(1, p.Airtime(exchangeBytes)), minBurst), maxBurst))
-	b.spent = max(0, min(b.spent-earned, burst)) // a faster path has a larger burst
-	wait := func(spent float64) time.Duration { return time.Duration(max(0, spent+1-burst) * interval) }
-	b.onReserve = urgent && wait(b.reserve) < wait(b.spent)
-	if b.onReserve {
-		return wait(b.reserve)
-	}
-	return wait(b.spent)
-}
-
-// Spend charges one query, for which Wait has returned 0.
-func (b *Budget) Spend() {
-	if b.onReserve {
-		b.reserve++
-		return
-	}
-	b.spent++
-}
-
-// Refund takes back the charge for a query that has found a fault.
-func (b *Budget) Refund() { b.spent = max(0, b.spent-1) }

@@ -19,6 +19,7 @@ type Ledger struct {
 	mu       sync.Mutex
 	accounts map[string]*account // by Channel.Name
 	tracks   map[Track]*track
+	repairs  map[bottleneck]*repairShares
 }
 
 // An account holds the shares of one channel.
@@ -30,7 +31,7 @@ type account struct {
 
 // NewLedger returns a ledger in which nothing is spent.
 func NewLedger(paths Finder) *Ledger {
-	return &Ledger{paths: paths, accounts: map[string]*account{}, tracks: map[Track]*track{}}
+	return &Ledger{paths: paths, accounts: map[string]*account{}, tracks: map[Track]*track{}, repairs: map[bottleneck]*repairShares{}}
 }
 
 // accountOf needs l.mu.

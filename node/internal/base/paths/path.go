@@ -3,8 +3,8 @@
 //
 // A feature asks for the path of its recipients, never for the radios of the node: a radio that
 // the mail does not need must slow nobody. [Service] answers from the node's links, channels and
-// map of the unit's nets. [Ledger] paces receipts and positions within the shares of package
-// airtime. node/AIRTIME.md has the reasons.
+// map of the unit's nets. [Ledger] paces receipts, positions and repair within the shares of
+// package airtime. node/AIRTIME.md has the reasons.
 package paths
 
 import (
