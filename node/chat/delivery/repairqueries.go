@@ -208,13 +208,17 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	if !valid || !supportsRepair(qs.Cfg, reader.User) {
 		return nil
 	}
-	if rec.Before != 0 {
-		return qs.askRecheck(ctx, q, reader, rec, pause)
-	}
 	path := qs.Cfg.PathToUsers(reader.User)
-	if wait := qs.ledger.QueryWait(now, qs.Device, path, q.urgent); wait > 0 && !q.hurried {
+	wait := qs.ledger.QueryWait(now, qs.Device, path, q.urgent)
+	if rec.Before != 0 {
+		wait = qs.ledger.PageWait(now, path)
+	}
+	if wait > 0 && !q.hurried {
 		q.wake(now + min(wait, pollInterval)) // the path may get faster
 		return nil
+	}
+	if rec.Before != 0 {
+		return qs.askRecheck(ctx, q, reader, rec, pause)
 	}
 	rows, err := qs.overdueRows(q.id, owed, pause)
 	if err != nil {
@@ -349,8 +353,9 @@ func (qs *queries) answered(reader chat.Device, n *repair.Note, result repairRes
 	wait := repair.QueryPause.After(q.attempts)
 	switch {
 	case rec.Before != 0:
+		qs.ledger.PageAnswered(qs.Cfg.Clock.Elapsed(), qs.Cfg.PathToUsers(reader.User))
 		q.attempts = 0
-		wait = qs.ledger.ReservePage(qs.Cfg.Clock.Elapsed(), qs.Cfg.PathToUsers(reader.User))
+		wait = 0
 	case n.Recheck(), result.resent > 0, result.confirmed == repair.MaxEntries:
 		qs.ledger.RefundQuery(qs.Device, qs.Cfg.PathToUsers(reader.User))
 		q.attempts = 0

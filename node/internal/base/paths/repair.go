@@ -1,6 +1,7 @@
 package paths
 
 import (
+	"math/bits"
 	"time"
 
 	"outrider/mesh/airtime"
@@ -26,17 +27,20 @@ const (
 // A bottleneck names the account that repair on a path is charged to. Unlike receipts, repair also
 // spares slow links and distant nets. The zero value stands for all fast paths.
 type bottleneck struct {
-	slow    bool
-	channel string // the one that the mail enters; empty for a slow link
-	distant bool   // the slowest radio lies beyond a bridge
+	channel string // the one that the mail enters; empty if it takes only links
+	// slower is set if a link or a distant net is slower than that channel. It is the binary logarithm
+	// of that rate, so paths share an account only if a query costs them about the same.
+	slower int
 }
 
 func bottleneckOf(p Path) bottleneck {
-	if p.RateBps == 0 {
+	switch p.RateBps {
+	case 0:
 		return bottleneck{}
+	case p.Channel.RateBps:
+		return bottleneck{channel: p.Channel.Name}
 	}
-	distant := p.Bridged.RateBps == p.RateBps && p.RateBps != p.Channel.RateBps
-	return bottleneck{slow: true, channel: p.Channel.Name, distant: distant}
+	return bottleneck{channel: p.Channel.Name, slower: bits.Len64(p.RateBps)}
 }
 
 // repairRound is the time in which every node on a path can send some bytes within a share.
@@ -51,7 +55,7 @@ type repairShares struct {
 	debts     map[identity.DeviceID]queryDebt // without the devices that have none
 	settled   time.Duration                   // when the debts were last reduced
 	savers    map[identity.DeviceID]noticeSaver
-	pagesPaid time.Duration // when the airtime of the reserved pages is earned
+	pagesPaid time.Duration // when the airtime of the answered pages is earned
 }
 
 // A queryDebt counts the queries of a device that are not earned back.
@@ -140,14 +144,19 @@ func (l *Ledger) RefundQuery(from identity.DeviceID, p Path) {
 	}
 }
 
-// ReservePage charges the next page of a recheck, and returns how long it has to wait. The rechecks
-// of all users and with all readers take turns.
-func (l *Ledger) ReservePage(now time.Duration, p Path) time.Duration {
+// PageWait returns how long the next page of any recheck on a path has to wait for airtime.
+func (l *Ledger) PageWait(now time.Duration, p Path) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(0, l.repairsOn(p).pagesPaid-now)
+}
+
+// PageAnswered charges a full page of a recheck, with its answer.
+func (l *Ledger) PageAnswered(now time.Duration, p Path) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.repairsOn(p)
 	r.pagesPaid = max(r.pagesPaid, now) + repairRound(p, pageBytes, airtime.RepairPages)
-	return r.pagesPaid - now
 }
 
 // TakeNotice tells whether a device has saved up the airtime for a notice about some messages, which

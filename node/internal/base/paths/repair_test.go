@@ -84,26 +84,34 @@ func TestRepairOnOnePathDelaysNoneOnAnother(t *testing.T) {
 		{"a distant net", far, minBurst, 1280 * time.Second},
 		{"the channel", near, 10, 24 * time.Second},
 		{"a slow link", Path{RateBps: 9600}, minBurst, 40 * time.Second},
+		{"a slower link", Path{RateBps: 2400}, minBurst, 160 * time.Second},
+		{"the channel and a slow link", Path{RateBps: 2400, Channel: near.Channel}, minBurst, 640 * time.Second},
 	} {
 		if got := queryNow(l, 0, device, c.path, false); got != c.queries {
 			t.Errorf("%s: %d queries at once, want %d", c.name, got, c.queries)
 		}
-		if got := l.ReservePage(0, c.path); got != c.page {
+		l.PageAnswered(0, c.path)
+		if got := l.PageWait(0, c.path); got != c.page {
 			t.Errorf("%s: a page waits %v, want %v", c.name, got, c.page)
 		}
 	}
 }
 
-func TestRechecksTakeTurns(t *testing.T) {
+func TestRechecksShareOneAccount(t *testing.T) {
 	const round = 24 * time.Second // 6,000 B from each of 8 nodes in a quarter of 64 kb/s
 	l, p := NewLedger(nil), over(64_000, 8)
-	for turn := time.Duration(1); turn <= 3; turn++ {
-		if got := l.ReservePage(0, p); got != turn*round {
-			t.Errorf("recheck %d waits %v, want %v", turn, got, turn*round)
+	for pages := time.Duration(1); pages <= 3; pages++ {
+		l.PageAnswered(0, p)
+		if got := l.PageWait(0, p); got != pages*round {
+			t.Errorf("after %d pages the next waits %v, want %v", pages, got, pages*round)
 		}
 	}
-	if got := l.ReservePage(time.Hour, p); got != round {
-		t.Errorf("a lone recheck waits %v, want %v", got, round)
+	if got := l.PageWait(0, Path{}); got != 0 {
+		t.Errorf("a reader who has joined the LAN waits %v, want 0", got)
+	}
+	l.PageAnswered(time.Hour, p)
+	if got := l.PageWait(time.Hour, p); got != round {
+		t.Errorf("after an idle hour the next page waits %v, want %v", got, round)
 	}
 }
 
