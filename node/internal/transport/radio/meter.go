@@ -132,6 +132,19 @@ func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	return true
 }
 
+// shrink follows unanswered requests, since datagrams of the full size may not get through. A thin
+// verdict still ends only by such datagrams: the silence may be a neighbour's absence, and a radio
+// with time slots delivers a train of smaller ones at once.
+func (m *meter) shrink(full int) {
+	if m.size <= smallProbe {
+		return
+	}
+	m.size = max(m.size/2, smallProbe)
+	if m.verdict != thin {
+		m.largest = max(m.size, full/4)
+	}
+}
+
 // needed is how long a streak changes the verdict.
 func (m *meter) needed(seconded bool) int {
 	n := 2

@@ -163,9 +163,8 @@ func (s *station) requestPath(h *farHost, now time.Time) {
 		c.searches++
 		c.search = now.Add(p.searchPause())
 	}
-	if h.misses >= 3 && h.size > smallProbe { // large datagrams may not get through
-		h.size = max(h.size/2, smallProbe)
-		h.largest = max(h.size, p.largest/4)
+	if h.misses >= 3 {
+		h.shrink(p.largest)
 	}
 	key := s.cfg.Keys()[0]
 	if h.key != nil && (h.misses%2 == 1 || now.Sub(later(h.asked, h.answered)) < recently) {

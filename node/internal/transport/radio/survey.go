@@ -191,9 +191,8 @@ func (s *station) measure(now time.Time) {
 		s.search(now)
 		return
 	}
-	if v.silent >= 3 && v.size > smallProbe { // large datagrams may not get through
-		v.size = max(v.size/2, smallProbe)
-		v.largest = max(v.size, s.frameSize()/4)
+	if v.silent >= 3 {
+		v.shrink(s.frameSize())
 	}
 	v.next = now.Add(s.requestPause(now))
 	s.warn(now)

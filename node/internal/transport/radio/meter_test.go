@@ -1,0 +1,41 @@
+package radio
+
+import (
+	"testing"
+	"time"
+)
+
+// slottedTrain is a train on a radio that hands over what it has received once in a cycle.
+func slottedTrain(size int, rate uint64, cycle time.Duration) *train {
+	began := time.Unix(0, 0)
+	t := &train{size: size, asked: began}
+	for i := range trainLength {
+		sent := time.Duration(i+1) * airtime(size, rate)
+		t.add(trainPart{Index: uint8(i)}, began.Add(sent.Truncate(cycle)+cycle), 0)
+	}
+	return t
+}
+
+// Requests to a neighbour that has left go unanswered, and the trains of the others become smaller.
+func TestSmallTrainsDoNotEndAThinVerdict(t *testing.T) {
+	const rate, cycle = 256_000, 30 * time.Millisecond
+	m := meter{verdict: thin, size: maxFrame / 2, largest: maxFrame}
+	m.shrink(maxFrame)
+	for range maxRequests {
+		m.add(slottedTrain(m.size, rate, cycle), thin.limit(), false)
+		if m.verdict != thin {
+			t.Fatalf("the verdict is %v at %d bit/s, want thin", m.verdict, m.rate)
+		}
+	}
+}
+
+func TestSmallTrainsGiveAFirstVerdict(t *testing.T) {
+	m := meter{size: maxFrame, largest: maxFrame}
+	m.shrink(maxFrame)
+	for range 2 {
+		m.add(slottedTrain(m.size, 100e6, time.Microsecond), unmeasured.limit(), false)
+	}
+	if m.verdict != fast || m.largest != maxFrame/2 {
+		t.Errorf("the verdict is %v by datagrams of %d bytes, want fast by %d", m.verdict, m.largest, maxFrame/2)
+	}
+}
