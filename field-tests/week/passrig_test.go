@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/announce"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
+	"outrider/mesh/crowd"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 	"outrider/node"
@@ -68,7 +69,7 @@ func (r *road) equip(ctx context.Context, i int, o *node.Options) {
 	o.Around.Finder = r.finder
 	o.Around.Links = func(c p2p.Config) (reach.Links, error) {
 		l, err := r.squad.w.network.links(c)
-		return &roadLinks{endpoint: l.(*endpoint), dials: make(chan struct{}, parallelDials)}, err
+		return &roadLinks{endpoint: l.(*endpoint), road: r, dials: make(chan struct{}, parallelDials)}, err
 	}
 }
 
@@ -137,7 +138,28 @@ var resendPauses = []time.Duration{time.Second, 2 * time.Second, 2 * time.Second
 // roadLinks is an endpoint whose dials take time.
 type roadLinks struct {
 	*endpoint
+	road  *road
 	dials chan struct{}
+}
+
+// Ask implements reach.Links.
+func (l *roadLinks) Ask(ctx context.Context, addr string) (identity.NodeID, []byte, error) {
+	boards := l.road.squad.w.boards
+	i := slices.IndexFunc(boards, func(b *board) bool { return l.road.addr(b.id) == crowd.Of(addr) })
+	if i < 0 {
+		return l.endpoint.Ask(ctx, addr)
+	}
+	select {
+	case <-time.After(handshakeTime):
+	case <-ctx.Done():
+		return identity.NodeID{}, nil, ctx.Err()
+	}
+	peer := boards[i].id
+	if o, err := l.find(peer); err == nil && o.config.Path(l.road.addr(l.self)).Refuse {
+		return identity.NodeID{}, nil, cla.ErrRefused
+	}
+	root, err := l.FetchRoot(ctx, peer, nil)
+	return peer, root, err
 }
 
 // Dial implements cla.Layer.

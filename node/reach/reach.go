@@ -18,7 +18,8 @@
 //   - A node without any link dials the peers in its book, two at a time. A node that missed a
 //     new secret cannot read gossip, and gets the secret over such a link.
 //   - On a broadcast channel nothing is dialled or gossiped, except for calls (live.go) and for
-//     unicast nodes that this node was elected to serve (share.go).
+//     unicast nodes that this node was elected to serve (share.go). A node that takes the
+//     same subnet for fast dials one of the channel's nodes (broadcasters.go).
 //   - The history has one record per contact, written 2 s after a change and every minute. It
 //     keeps at most 1,000 for 24 h, unencrypted like the peer book.
 package reach
@@ -181,6 +182,7 @@ func (r *Reach) Run(ctx context.Context) error {
 	g.Go(func() error { return r.d.Layers.Run(ctx, r.Serve) })
 	g.Go(func() error { return r.gossip.Run(ctx) })
 	g.Go(func() error { return r.d.asker(r.profile, alone).Run(ctx) })
+	g.Go(func() error { return r.meetBroadcasters(ctx) })
 	g.Go(func() error { return r.dialer.run(ctx) })
 	g.Go(func() error { return r.contacts.run(ctx) })
 	g.Go(func() error { return r.followModes(ctx) })

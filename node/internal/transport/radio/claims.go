@@ -1,6 +1,7 @@
 package radio
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"time"
@@ -120,4 +121,31 @@ func (r *Radios) Serve(ip netip.Addr, node ShortID) bool {
 		r.atHost(ip, func(s *station, h *farHost) { serve = s.serveHost(h, node, time.Now()) })
 	}
 	return serve
+}
+
+// A Broadcaster is a node on the broadcast link, in a subnet that this node has measured as fast.
+type Broadcaster struct {
+	Node ShortID
+	At   netip.AddrPort // where it takes links
+}
+
+// Broadcasters lists those that were heard lately, by subnet.
+func (r *Radios) Broadcasters() map[netip.Prefix][]Broadcaster {
+	found, now := map[netip.Prefix][]Broadcaster{}, time.Now()
+	r.each(func(s *station) {
+		if s.routed() || s.channel != nil || s.survey.verdict != fast {
+			return
+		}
+		for ip, heard := range s.claims.frames {
+			if now.Sub(heard) >= recently {
+				continue
+			}
+			p := s.peers.latest(func(p *peer) bool { return p.addr == ip }) // anybody can send a frame
+			if p != nil && p.current {
+				at := netip.AddrPortFrom(ip, cmp.Or(p.meshPort, s.cfg.MeshPort))
+				found[s.Addr] = append(found[s.Addr], Broadcaster{p.Node, at})
+			}
+		}
+	})
+	return found
 }

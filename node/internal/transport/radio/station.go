@@ -287,9 +287,9 @@ func (s *station) receiveProbe(d datagram) {
 // receiveFrame takes a frame of the broadcast link.
 func (s *station) receiveFrame(d datagram) {
 	s.listenInSilence()
+	s.claims.heardFrame(d.from.Addr(), d.at)
 	if s.channel != nil {
 		s.channel.deliver(d)
-		s.claims.heardFrame(d.from.Addr(), d.at)
 		return
 	}
 	if s.survey.verdict != fast && len(s.early) < maxEarlyFrames {
