@@ -15,6 +15,7 @@ import (
 const (
 	minChannelFrame = 200
 	assumedRate     = 9600
+	smallestProbe   = 104 // bytes on the air; the first rate was measured with no shorter datagram
 	// refetchPeriod ends pauses: of a piece that failed, or of a file after a disk error.
 	refetchPeriod = 10 * time.Second
 	// coverPeriod is how often a packet radio looks at the faster paths while urgent messages depend on them.

@@ -42,8 +42,11 @@ type fanoutMedium interface {
 }
 
 func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDriver {
+	var probeAirtime time.Duration
 	if c.RateBps == 0 {
 		c.RateBps = assumedRate
+	} else {
+		probeAirtime = smallestProbe * 8 * time.Second / time.Duration(c.RateBps)
 	}
 	d := &channelDriver{medium: c.Medium, fallback: c.Fallback, start: time.Now(), port: &channelPort{wake: make(chan struct{}, 1), status: ChannelStatus{Name: c.Name, Packet: c.Packet != nil}}}
 	chance := rand.NewPCG(rand.Uint64(), rand.Uint64())
@@ -57,7 +60,7 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 		},
 	}
 	d.host = &channelHost{ctx: ctx, shell: s, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}
-	engine := broadcast.Config{Rate: int64(c.RateBps / 8), Rand: chance, Host: d.host, MailWaits: s.urgentMailWaits}
+	engine := broadcast.Config{Rate: int64(c.RateBps / 8), ProbeAirtime: probeAirtime, Rand: chance, Host: d.host, MailWaits: s.urgentMailWaits}
 	d.overhead = frameauth.Overhead
 	if c.Packet != nil {
 		d.overhead, d.packet = frameauth.PacketOverhead, &packetHost{channelHost: d.host, radio: c.Packet}

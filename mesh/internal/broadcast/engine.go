@@ -14,6 +14,9 @@ type Config struct {
 	Rate      int64 // first estimate, in bytes per second
 	Rand      rand.Source
 	Host      Host
+	// ProbeAirtime is the least time that a short datagram has been seen to take, or 0. It stands for
+	// the radio's keying until frames show that.
+	ProbeAirtime time.Duration
 	// Gate returns how long a frame has to wait. It may be nil.
 	Gate   func(size int, urgent bool) time.Duration
 	Packet *Packet // nil for an IP channel
@@ -84,6 +87,8 @@ func New(now Time, c Config) *Engine {
 		meter: newMeter(c.Rate, c.Overhead, c.FrameSize), pacer: pacer{share: maxShare}, near: neighbours{metric: metric{self: c.Self}, due: never},
 		talk: newTalker(), calls: callMeter{since: -never},
 	}
+	e.meter.probed = c.ProbeAirtime
+	e.meter.estimateEmpty()
 	if c.Packet != nil {
 		e.meter.known = c.Packet.Airtime
 		e.meter.loss = 0

@@ -31,8 +31,9 @@ type meter struct {
 
 	slots slots
 
-	empty   time.Duration   // airtime of a frame without content; 0 if it is not known
-	empties []time.Duration // its last seven samples
+	empty  time.Duration // airtime of a frame without content; 0 if it is not known
+	probed time.Duration // what probes suggest for it; see Config.ProbeAirtime
+	shorts []shortSample // the last seven
 
 	queue time.Duration              // moving average
 	loss  int                        // moving average, in parts of lossUnit
@@ -44,6 +45,12 @@ type meter struct {
 	recent   time.Duration       // airtime, decaying over the window
 	recentBy [Uses]time.Duration // the same, divided as airtime is
 	recentAt Time
+}
+
+// A shortSample is the gap before a short frame.
+type shortSample struct {
+	size int
+	gap  time.Duration
 }
 
 // Airtime is counted for the content of each class, and for these uses.
@@ -109,14 +116,25 @@ func (m *meter) beyondRate(size int) time.Duration {
 	return m.keyingTime() * time.Duration(max(full-size, 0)) / time.Duration(full+m.overhead)
 }
 
-// sampleShort takes the airtime of a short frame. Frames that were not heard lengthen many such
-// gaps, so the estimate is the lowest of several samples.
+// sampleShort takes the airtime of a short frame.
 func (m *meter) sampleShort(size int, gap time.Duration) {
+	m.shorts = append(m.shorts[max(len(m.shorts)-6, 0):], shortSample{size, gap})
+	m.estimateEmpty()
+}
+
+// estimateEmpty derives the airtime of an empty frame from the short samples, at the present rate:
+// they are rare, and outlast a rate that was far too low. Frames that were not heard lengthen many
+// gaps, so it takes the lowest. Until there are enough, the probes count as one.
+func (m *meter) estimateEmpty() {
+	const enough = 4
+	m.empty = never
+	if len(m.shorts) < enough {
+		m.empty = m.probed
+	}
 	full := m.frameSize()
-	content := max(m.atRate(full)-gap, 0) * time.Duration(size) / time.Duration(full-size)
-	m.empties = append(m.empties[max(len(m.empties)-6, 0):], gap-content)
-	if len(m.empties) >= 4 {
-		m.empty = slices.Min(m.empties)
+	for _, s := range m.shorts {
+		content := max(m.atRate(full)-s.gap, 0) * time.Duration(s.size) / time.Duration(full-s.size)
+		m.empty = min(m.empty, s.gap-content)
 	}
 }
 
@@ -125,6 +143,7 @@ func (m *meter) adopt(rate int64) {
 	for i := range m.samples {
 		m.samples[i] = m.rate
 	}
+	m.estimateEmpty()
 }
 
 // sample takes the airtime of one frame. A frame that was not heard lengthens a gap, so
@@ -148,6 +167,7 @@ func (m *meter) sample(now Time, size int, gap time.Duration) {
 		slices.Sort(sorted[:])
 		m.rate = sorted[4]
 	}
+	m.estimateEmpty()
 	m.sampled = now
 	m.fresh++
 }
