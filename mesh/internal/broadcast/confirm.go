@@ -164,10 +164,10 @@ func (e *Engine) attemptPause(now Time, attempts int) time.Duration {
 	return pause
 }
 
-// backlogged reports whether frames wait in the radios while a node has more to send.
+// backlogged reports whether the radios hold a standing queue, or a shorter one while a node has more to send.
 // The queueing delay alone does not show that: its estimate stays high once nothing is heard.
 func (e *Engine) backlogged(now Time) bool {
-	return e.meter.queue > e.timing().frame && e.othersSending(now)
+	return now < e.queued || e.meter.queue > e.timing().frame && e.othersSending(now)
 }
 
 func (e *Engine) othersSending(now Time) bool {
@@ -265,6 +265,9 @@ func (e *Engine) pollConfirm(now Time) (frame []byte, next Time) {
 	}
 	if b.empty() {
 		return nil, now + time.Millisecond
+	}
+	if now < e.queued { // that explains late answers, and pings would add to it
+		e.redundant.Check = false
 	}
 	e.fillDigest(now, b)
 	var flags uint8

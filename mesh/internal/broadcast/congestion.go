@@ -8,6 +8,9 @@ import (
 // strayAfter is the least time without a sample after which the neighbours' rate may replace ours.
 const strayAfter = 5 * time.Second
 
+// longestDrain limits how long one echo can hold a node back.
+const longestDrain = 30 * time.Second
+
 // An echo tells a sender which frame has arrived, how long it waited, and the rate.
 type echo struct {
 	record
@@ -85,6 +88,9 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		return
 	}
 	m.received(lost, max(wait, 0))
+	if min(wait, m.queue) > e.standingQueue() {
+		e.queued = max(e.queued, now+t.busy)
+	}
 	if !e.avoidable(n) {
 		m.speechLoss = averageLoss(m.speechLoss, lost)
 	}
@@ -104,7 +110,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		r.rate = packRate(m.rate)
 	}
 	i := slices.IndexFunc(e.echoes, func(x echo) bool { return x.to == n.name })
-	sending := h.busy != 0 || paired || speaking
+	sending := h.busy != 0 || paired || speaking || now < e.queued
 	switch needed := sending && (r.size > 0 || r.rate > 0) || h.flags&flagEchoWanted != 0; {
 	case needed && i >= 0:
 		e.echoes[i] = echo{r, min(e.echoes[i].due, now+e.echoDelay(n, &r))}
@@ -114,6 +120,10 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		e.echoes = slices.Delete(e.echoes, i, i+1)
 	}
 }
+
+// standingQueue is the wait in the radios from which the channel is overloaded. Short messages and
+// attempts skip the pacing, so they can cause that although no node says that it has more to send.
+func (e *Engine) standingQueue() time.Duration { return max(e.timing().frame, time.Second) }
 
 // echoDelay is how long an echo waits. All hearers could send one that reports no delay and no rate,
 // and an echo that waits in a radio suppresses no other. So the hearer with the lowest name sends
@@ -207,8 +217,11 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	}
 	if r.size > 0 {
 		flight := e.pacer.sentUntil(e.seq, after, now)
-		drain := min(max(e.meter.air(max(flight-2*e.frameSize(), 0))-path, 0), 30*time.Second) // some has gone since
+		drain := min(max(e.meter.air(max(flight-2*e.frameSize(), 0))-path, 0), longestDrain) // some has gone since
 		n.echoes.Charge(now, 3*drain)
 		e.pacer.congested(now, drain, e.timing().rtt)
+	}
+	if wait := time.Duration(r.size) * time.Millisecond; wait > e.standingQueue() {
+		e.queued = max(e.queued, now+min(wait, longestDrain))
 	}
 }

@@ -53,6 +53,7 @@ type Engine struct {
 	beacon   Time // when the digest needs a frame
 	probe    Time // when the rate needs a sample
 	backlog  Time // until when our last frame says that messages wait
+	queued   Time // until when the radios are believed to hold a standing queue
 	handover Time // see Handover
 	rekeyed  Time // when a secret last passed to or from a neighbour on a packet radio
 	relieved Time // when feedback about all classes last had room

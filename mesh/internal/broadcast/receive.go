@@ -174,6 +174,9 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		w.passive = false
 	}
 	w.heldBy(now, n.name)
+	if class == Live { // the next position may come sooner than the queue ends
+		w.ready = max(w.ready, e.queued)
+	}
 	return w
 }
 
