@@ -45,7 +45,7 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 	var probeAirtime time.Duration
 	if c.RateBps == 0 {
 		c.RateBps = assumedRate
-	} else {
+	} else if c.Packet == nil { // a packet radio is not probed: its modem tells the airtime
 		probeAirtime = smallestProbe * 8 * time.Second / time.Duration(c.RateBps)
 	}
 	d := &channelDriver{medium: c.Medium, fallback: c.Fallback, start: time.Now(), port: &channelPort{wake: make(chan struct{}, 1), status: ChannelStatus{Name: c.Name, Packet: c.Packet != nil}}}

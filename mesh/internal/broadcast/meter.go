@@ -133,7 +133,7 @@ func (m *meter) estimateEmpty() {
 	}
 	full := m.frameSize()
 	for _, s := range m.shorts {
-		content := max(m.atRate(full)-s.gap, 0) * time.Duration(s.size) / time.Duration(full-s.size)
+		content := max(m.atRate(full)-s.gap, 0) * time.Duration(s.size) / time.Duration(max(full-s.size, 1)) // frames shrink with the rate
 		m.empty = min(m.empty, s.gap-content)
 	}
 }
