@@ -117,7 +117,7 @@ const maxTeamAir = 10
 // teamAirExceptions raises that limit for single cases.
 var teamAirExceptions = map[string]float64{
 	// The absent reader may be listening on the slow net in radio silence, and could not ask for a repair
-	// there. So the bridge node sends its own twelve texts, each twice, and its positions: 6.5 % of the net.
+	// there. So the bridge node sends its own texts, each twice, and its positions: about 6.5 % of the net.
 	"staff-off": 12,
 }
 
@@ -132,11 +132,13 @@ func companyCases() map[string]companyCase {
 	alpha := exercise.Net{Name: "alpha", Radio: platoon, Nodes: []int{0, 1, 2}, Team: true}
 	bravo := exercise.Net{Name: "bravo", Radio: platoon, Nodes: []int{3, 4, 5}, Team: true}
 	staff := exercise.Net{Name: "staff", Nodes: []int{0, 1, 2, 3}, Team: true}
+	staffOff := small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}})
+	staffOff.Work = 12 * time.Minute // in three, one announcement or repair more is a point of airtime
 	return map[string]companyCase{
 		"platoons":    {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 3}}), false},
 		"two-bridges": {small(0, alpha, bravo, exercise.Net{Name: "command", Radio: command, Nodes: []int{1, 2, 3, 4}}), false},
 		"company24":   {exercise.Company24(), true},
-		"staff-off":   {small(2, staff, exercise.Net{Name: "patrol", Radio: command, Nodes: []int{3, 4, 5}}), false},
+		"staff-off":   {staffOff, false},
 	}
 }
 
