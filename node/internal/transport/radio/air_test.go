@@ -26,6 +26,7 @@ type air struct {
 	queueLimit      time.Duration // of airtime in one radio, which always takes one datagram; 0 for none
 	arp             bool          // unicast needs address resolution
 	stall           time.Duration // a fifth of the datagrams are up to so much later, as on a busy machine
+	largest         int           // datagram that passes; 0 for any
 	drops           func(from, to int, dst netip.Addr) bool
 	pathRate        func(from int, dst netip.Addr) uint64 // replaces rate if it is set
 
@@ -203,7 +204,8 @@ func (a *air) newMedium() *halfduplex.Channel[outgoing] {
 			a.tape = append(a.tape, datagram{data: out.data, from: netip.AddrPortFrom(addrOf(from), Port)})
 		},
 		Accepts: func(from, to int, out outgoing) bool {
-			return (out.toAll() || out.to == addrOf(to)) && (a.drops == nil || !a.drops(from, to, out.to))
+			fits := a.largest == 0 || len(out.data) <= a.largest
+			return fits && (out.toAll() || out.to == addrOf(to)) && (a.drops == nil || !a.drops(from, to, out.to))
 		},
 	})
 }

@@ -132,15 +132,16 @@ func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	return true
 }
 
-// shrink follows unanswered requests, since datagrams of the full size may not get through. A thin
-// verdict still ends only by such datagrams: the silence may be a neighbour's absence, and a radio
-// with time slots delivers a train of smaller ones at once.
+// shrink follows unanswered requests, since datagrams of the full size may not get through. The silence
+// may also be a neighbour's absence, and a radio with time slots delivers a small train at once. So
+// such trains can end a thin verdict only when larger ones have gone unanswered after two of them.
 func (m *meter) shrink(full int) {
 	if m.size <= smallProbe {
 		return
 	}
 	m.size = max(m.size/2, smallProbe)
-	if m.verdict != thin {
+	onlySmallPass := m.leaning == fast && len(m.streak) >= 2
+	if m.verdict != thin || onlySmallPass {
 		m.largest = max(m.size, full/4)
 	}
 }

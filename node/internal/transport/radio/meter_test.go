@@ -19,7 +19,9 @@ func slottedTrain(size int, rate uint64, cycle time.Duration) *train {
 // Requests to a neighbour that has left go unanswered, and the trains of the others become smaller.
 func TestSmallTrainsDoNotEndAThinVerdict(t *testing.T) {
 	const rate, cycle = 256_000, 30 * time.Millisecond
-	m := meter{verdict: thin, size: maxFrame / 2, largest: maxFrame}
+	m := meter{verdict: thin, size: smallProbe, largest: maxFrame}
+	m.add(slottedTrain(m.size, rate, cycle), thin.limit(), false)
+	m.shrink(maxFrame)
 	m.shrink(maxFrame)
 	for range maxRequests {
 		m.add(slottedTrain(m.size, rate, cycle), thin.limit(), false)
@@ -37,5 +39,17 @@ func TestSmallTrainsGiveAFirstVerdict(t *testing.T) {
 	}
 	if m.verdict != fast || m.largest != maxFrame/2 {
 		t.Errorf("the verdict is %v by datagrams of %d bytes, want fast by %d", m.verdict, m.largest, maxFrame/2)
+	}
+}
+
+func TestAThinVerdictEndsWhereLargeDatagramsAreDropped(t *testing.T) {
+	for _, passes := range []int{700, 400} {
+		a := radioAt(64_000, 0)
+		a.during(t, func(*testing.T) {
+			a.start(2)
+			a.connect()
+			a.set(func() { a.rate, a.jitter, a.largest = 100e6, 0, passes })
+			a.await("links", 10*time.Minute, isFast)
+		})
 	}
 }
