@@ -564,3 +564,26 @@ func TestLockedSessionDoesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestAReasonDoesNotTakeARoomForAPerson(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &squad{pair: &pair{world: newWorld(t)}}
+		defer q.close()
+		home := q.world.node("home")
+		a := q.device(q.user("A"), home)
+		b := q.device(q.user("B"), home)
+		q.a, q.b = home, home
+		home.up()
+		a.unlock()
+		b.unlock()
+		q.hearRoster()
+		home.svc.Lock(b.user.id)
+		everybody := must(a.talk().Items().Everybody(t.Context()))
+		sent := must(a.session().Send(t.Context(), chat.Draft{To: everybody, Text: "help"}))
+		q.settle()
+		got := a.wantState(sent.ID, chat.StateAtNode).Reason
+		if got.Code != "not_opened" || strings.Contains(got.Text+got.Hint, "Everybody") {
+			t.Errorf("the reason is %+v, want not_opened without the room's title", got)
+		}
+	})
+}

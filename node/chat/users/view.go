@@ -95,17 +95,21 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		return vw.incomingReason(r, m)
 	}
 	name := m.To.Name
+	one, all := name, name // for a sentence about one recipient, and about all of them
+	if r.Kind != identity.Direct {
+		one, all = "a recipient", "all recipients"
+	}
 	if m.State == chat.StateFailed && r.AwaitsConsent() {
 		return failReason(history.FailKeyChanged, name)
 	}
 	if m.State == chat.StateDelivered && vw.lifetimes.Lapsed(r) {
-		return chat.Reason{Code: history.ReasonUnread, Text: "it expired with no confirmation that " + name + " had read it", Hint: "send it again if it still matters"}
+		return chat.Reason{Code: history.ReasonUnread, Text: "it expired with no confirmation that " + all + " had read it", Hint: "send it again if it still matters"}
 	}
 	if g := vw.rules.Stopped(r); g != "" && (m.State == chat.StateQueued || m.State == chat.StateWaiting) {
 		return chat.Reason{Code: "policy", Text: "the policy of group " + g + " forbids it now", Hint: "it is sent automatically when a newer policy allows it; or recall it"}
 	}
 	if g := vw.rules.WithheldThere(r); g != "" && delivery.Rank[m.State] >= delivery.Rank[chat.StateQueued] && (m.State == chat.StateQueued || m.State == chat.StateCarried || m.State == chat.StateAtCore || m.State == chat.StateAtNode) {
-		return chat.Reason{Code: "withheld", Text: "the policy of group " + g + " withholds it from " + name, Hint: "nothing to do: " + name + " gets it when a newer policy allows it"}
+		return chat.Reason{Code: "withheld", Text: "the policy of group " + g + " withholds it from " + one, Hint: "nothing to do: " + one + " gets it when a newer policy allows it"}
 	}
 	if u, ok := vw.Cfg.Roster.User(vw.User); ok && u.Frozen && slices.Contains(goesOn, m.State) {
 		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an admin resolves the conflict, your messages are rejected", Hint: "ask an admin; it is then sent automatically"}
@@ -136,12 +140,15 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 			return chat.Reason{Code: "unknown_id", Text: "nobody with the identifier " + u.String() + " is known at this node",
 				Hint: "compare it with theirs: if it is right, the message is sent automatically once their keys have arrived, else recall it"}
 		}
-		return chat.Reason{Code: "no_keys", Text: "the keys of " + name + " have not arrived at this node",
+		return chat.Reason{Code: "no_keys", Text: "the keys of " + one + " have not arrived at this node",
 			Hint: "they come automatically with the next contact that has them; the message is then sent automatically"}
 	case chat.StateFailed:
+		if r.Fail == history.FailRevoked {
+			return failReason(r.Fail, one)
+		}
 		return failReason(r.Fail, name)
 	case chat.StateExpired:
-		return chat.Reason{Code: "expired", Text: "it expired before it reached " + name, Hint: "send it again if it still matters"}
+		return chat.Reason{Code: "expired", Text: "it expired before it reached " + all, Hint: "send it again if it still matters"}
 	case chat.StateQueued:
 		if c := vw.Cfg.Agent.Contacts(); c.Neighbours == 0 && !c.Core {
 			return chat.Reason{Code: "no_contact", Text: "no other node is in contact", Hint: "move closer, or check the links; it is sent automatically with the next contact"}
@@ -150,6 +157,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	case chat.StateCarried, chat.StateAtCore, chat.StateAtNode:
 		if r.File != nil && slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.Got && !d.Own }) {
 			return chat.Reason{Code: "file_underway", Text: "the announcement has arrived, parts of the file are still on the way", Hint: "nothing to do"}
+		}
+		if m.State == chat.StateAtNode && r.Kind != identity.Direct {
+			return chat.Reason{Code: "not_opened", Text: "it waits at the nodes of recipients who have not opened it yet", Hint: "nothing to do: it opens for each of them at their next login"}
 		}
 		if m.State == chat.StateAtNode {
 			return chat.Reason{Code: "not_opened", Text: "the node of " + name + " has it; " + name + " has not opened it yet", Hint: "nothing to do: it opens when " + name + " logs in"}
@@ -162,7 +172,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		return chat.Reason{Code: "sent_to_new_key", Text: "a recipient got a new key before it reached them, so it was sent again to that key", Hint: "verify the new key"}
 	}
 	if r.Weak && m.State != chat.StateRecalled {
-		return chat.Reason{Code: "weak_keys", Text: "it was encrypted with a long-lived key, because no newer one of " + name + " was known", Hint: "nothing to do; later messages use newer keys"}
+		return chat.Reason{Code: "weak_keys", Text: "it was encrypted with a long-lived key, because no newer one of " + one + " was known", Hint: "nothing to do; later messages use newer keys"}
 	}
 	return chat.Reason{}
 }

@@ -1,4 +1,5 @@
 // Small parts that several screens share.
+import { isRoom } from '../lib/conversation.mjs';
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
@@ -151,9 +152,12 @@ export function errorText(e) {
 
 const other = (m) => nameText(isOwn(m) ? m.to : m.from);
 
+/** The words for a room, if they differ: its title is not the name of a person. @type {(key: string, m: { in?: string }) => string} */
+const forAudience = (key, m) => (isRoom(m.in) && has(`${key}.room`) ? `${key}.room` : key);
+
 /** Why a message does not go on: our words for codes we know, else the node's. */
 export function reasonText(m) {
-  const key = `reason.${m.reason_code}`;
+  const key = forAudience(`reason.${m.reason_code}`, m);
   const about = { name: text.label(m.reason_name, 64) || other(m), need_mb: Math.ceil(Number(m.reason_bytes) / 1e6) };
   return m.reason_code && has(key) ? t(key, about) : text.label(m.reason, 300);
 }
@@ -163,7 +167,7 @@ export const fileHeld = (m) => ['file_no_space', 'file_over_limit', 'file_stoppe
 
 /** What can be done about it. */
 export function hintText(m) {
-  const key = `hint.${m.reason_code}`;
+  const key = forAudience(`hint.${m.reason_code}`, m);
   return m.reason_code && has(key) ? t(key, { name: other(m) }) : text.label(text.withoutCommands(m.hint), 300);
 }
 
