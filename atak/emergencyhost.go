@@ -207,7 +207,7 @@ func (h *emergencyHost) alert(s Emergency) hq.Emergency {
 	e.Version = it.Version
 	e.Ended = it.Deleted || !valid
 	e.Marker = &marker
-	if it.Mine || hq.NamesServer(&marker) { // nobody here has raised it
+	if it.Mine || object.IsImported(&marker) { // nobody here has raised it
 		e.Tell, e.Inherited = false, false
 	}
 	if isGeofence := !strings.HasPrefix(marker.Type, "b-a-o-"); isGeofence && !h.isExported(it.In, s.Arrived) {

@@ -334,7 +334,11 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 	old, oldEvent := pick(slices.DeleteFunc(items, func(it Item) bool { return !it.Mine || !it.isIn(to) }))
 	age := o.Now().Sub(old.Changed)
 	// A feed may relabel its alert, such as when it is unconfirmed, and keep it from expiring.
-	amended := draft.Alert && from == nil && oldEvent != nil && (oldEvent.Callsign() != e.Callsign() || age > object.AlertLife/2)
+	renewAfter := object.AlertLife / 2
+	if object.IsImported(&e) {
+		renewAfter = object.RenewInterval
+	}
+	amended := draft.Alert && from == nil && oldEvent != nil && (oldEvent.Callsign() != e.Callsign() || age > renewAfter)
 	o.mu.Lock()
 	delete(o.waiting, objectKey{e.UID, to})
 	switch {

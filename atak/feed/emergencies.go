@@ -15,6 +15,14 @@ type emergencyGroup interface {
 	WatchEmergencies() *wake.Signal
 }
 
+// Leave prepares a running server feed for its removal: both sides are told that they get no more
+// news of each other's emergencies. The caller then ends Run.
+func (f *Feed) Leave(ctx context.Context) {
+	if em := f.running.Swap(nil); em != nil {
+		em.Leave(ctx)
+	}
+}
+
 // newEmergencies returns the part of a server feed that carries emergencies as state. It stays idle
 // for a Group that cannot list them, whose alerts the outlet repeats from memory.
 func (o *outlet) newEmergencies() *hq.Emergencies {

@@ -101,7 +101,8 @@ type Feed struct {
 
 	// Connection, if not nil, replaces the files that a server feed's Spec names.
 	Connection *Connection
-	people     atomic.Pointer[hq.Gateway] // set while a feed with a Connection runs
+	people     atomic.Pointer[hq.Gateway]     // set while a feed with a Connection runs
+	running    atomic.Pointer[hq.Emergencies] // set while a server feed runs
 
 	setupTime func() time.Time // Setup.Now, for a feed without a Node
 

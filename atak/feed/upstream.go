@@ -39,6 +39,8 @@ func (f *Feed) upstream(ctx context.Context) {
 	defer o.group.Close()
 	defer workers.Wait()
 	o.emergencies = o.newEmergencies()
+	f.running.Store(o.emergencies)
+	defer f.running.Store(nil)
 	if g := o.newGateway(); g != nil {
 		f.people.Store(g)
 		workers.Go(func() { g.Run(ctx) })

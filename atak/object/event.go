@@ -32,9 +32,6 @@ func invalid(format string, a ...any) error {
 // Cancel is the type of the event that ends an alert.
 const Cancel = "b-a-o-can"
 
-// UnconfirmedLabel begins the label of an alert that its TAK server has stopped confirming.
-const UnconfirmedLabel = "UNCONFIRMED "
-
 // IsAlert reports whether a CoT type is an emergency alert, which is active until it is cancelled.
 func IsAlert(kind string) bool { return strings.HasPrefix(kind, "b-a-") && kind != Cancel }
 

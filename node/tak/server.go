@@ -64,6 +64,7 @@ func (s *Service) saveServer(c *feed.Connection) error {
 		err = keep.Supersede(d.serverPath(), identity.Seal(d.serverKey(), raw, identity.LabelTAKGateway.Prefix()), d.Shelf)
 	}
 	if b := s.Current(); err == nil && b != nil {
+		b.server.leaveFor(c, d)
 		b.server.load(d)
 	}
 	return err

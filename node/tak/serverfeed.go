@@ -3,6 +3,7 @@ package tak
 import (
 	"context"
 	"sync"
+	"time"
 
 	"outrider/atak/feed"
 	"outrider/node/api/wire"
@@ -24,6 +25,27 @@ func (s *serverFeed) load(d *Deps) {
 	if s.restart != nil {
 		s.restart()
 	}
+}
+
+// leaveTimeout limits the wait for a feed whose connection is blocked.
+const leaveTimeout = 15 * time.Second
+
+// leaveFor lets the feed leave its server, unless the next connection has the same address. Nil means none.
+func (s *serverFeed) leaveFor(next *feed.Connection, d *Deps) {
+	s.mu.Lock()
+	old := s.feed
+	s.mu.Unlock()
+	if old == nil {
+		return
+	}
+	if next != nil {
+		if f, err := d.feedOf(next); err == nil && f.Remote == old.Remote {
+			return
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	old.Leave(ctx)
 }
 
 // current returns the feed, if any, and a context that ends when it is replaced.

@@ -3,7 +3,6 @@ package hq
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,11 +18,6 @@ const (
 	// One could be a change of its type.
 	minRepeats = 2
 	heardLife  = 10 * time.Minute // for which a heard alert may still be on its way into the room
-
-	// sourceElement names the server that an alert has come from, and says whether it is unconfirmed.
-	sourceElement     = "__server"
-	unconfirmedLabel  = object.UnconfirmedLabel
-	unconfirmedRemark = "The TAK server no longer confirms this emergency. It may have ended. To close it, mark it as done.\n"
 )
 
 // A heardAlert is the last that the server has said about one uid.
@@ -56,6 +50,7 @@ type alertImports struct {
 
 	mu    sync.Mutex            // also held while queueing, so that no correction overtakes a later event
 	heard map[string]heardAlert // by digest of the uid
+	left  bool                  // the feed is being removed, so nothing is confirmed
 }
 
 func newAlertImports(c EmergencyConfig) *alertImports {
@@ -85,7 +80,10 @@ func (im *alertImports) hear(e cot.Event) (_ cot.Event, isNews bool) {
 		next.repeats = min(last.repeats+1, minRepeats)
 	}
 	im.put(key, next)
-	return withElement(e, cot.E(sourceElement, "id", im.server)), next.repeats == 0
+	if im.left && !next.ended {
+		return object.WithMark(e, im.server, true), false
+	}
+	return withElement(e, cot.E(object.SourceElement, "id", im.server)), next.repeats == 0
 }
 
 // hearArchived records a cancellation from an outage, unless the server has said more since.
@@ -117,13 +115,24 @@ func (im *alertImports) disconnected() {
 	}
 }
 
+func (im *alertImports) leave() {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	im.left = true
+}
+
+// lacksMark reports whether a stored alert is from the server, and is not marked as unconfirmed.
+func (im *alertImports) lacksMark(a OwnAlert) bool {
+	return a.Find(object.SourceElement).Attr("id") == im.server && !object.IsUnconfirmed(&a.Event)
+}
+
 // step corrects the stored alerts, and reports whether any from the server is active.
 func (im *alertImports) step(own []OwnAlert) bool {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	stored := map[string]bool{}
 	for _, a := range own {
-		key, source := digest(a.UID), a.Find(sourceElement)
+		key, source := digest(a.UID), a.Find(object.SourceElement)
 		h, isHeard := im.heard[key]
 		ofEarlierRelease := source == nil && isHeard
 		if source.Attr("id") == im.server || ofEarlierRelease {
@@ -136,40 +145,21 @@ func (im *alertImports) step(own []OwnAlert) bool {
 }
 
 func (im *alertImports) correct(a OwnAlert, h heardAlert) {
-	marked, confirmed := isUnconfirmed(&a.Event), h.confirmed()
+	marked, confirmed := object.IsUnconfirmed(&a.Event), h.confirmed() && !im.left
+	hadTimeToHear := im.left || time.Since(im.started) >= confirmTime
+	renewalIsDue := confirmed && a.Age > object.RenewInterval
 	closed := marked && !confirmed && a.Done
 	switch {
 	case h.ended, h.archived.After(a.Start), closed:
 		im.queue(cancellation(a.UID, a.Callsign(), im.now()))
 	case marked && confirmed:
-		im.queue(im.withMark(a.Event, false))
-	case !marked && !confirmed && time.Since(im.started) >= confirmTime:
-		im.queue(im.withMark(a.Event, true))
-	case a.Age > object.AlertLife/2: // only the server or a user ends it
+		im.queue(object.WithMark(a.Event, im.server, false))
+	case !marked && !confirmed && hadTimeToHear:
+		im.queue(object.WithMark(a.Event, im.server, true))
+	case renewalIsDue, marked && a.Age > object.AlertLife/2: // earlier releases let a marked one expire
+		a.Stale = a.Stale.Add(a.Age) // an identical version would not be sent
 		im.queue(a.Event)
 	}
-}
-
-// NamesServer reports whether a feed has imported an alert from a TAK server.
-func NamesServer(e *cot.Event) bool { return e.Find(sourceElement) != nil }
-
-func isUnconfirmed(e *cot.Event) bool { return e.Find(sourceElement).Attr("unconfirmed") != "" }
-
-// withMark adds or removes the mark of an unconfirmed alert. It is in the label and the remarks, which
-// all clients and releases show.
-func (im *alertImports) withMark(e cot.Event, unconfirmed bool) cot.Event {
-	label, remarks := strings.TrimPrefix(e.Callsign(), unconfirmedLabel), ""
-	if old := e.Find("remarks"); old != nil {
-		remarks = strings.TrimSpace(strings.TrimPrefix(old.Text, strings.TrimSpace(unconfirmedRemark)))
-	}
-	source := cot.E(sourceElement, "id", im.server)
-	if unconfirmed {
-		label, remarks = unconfirmedLabel+label, strings.TrimSpace(unconfirmedRemark+remarks)
-		source.Set("unconfirmed", "true")
-	}
-	e = withElement(e, cot.E("contact", "callsign", label))
-	e = withElement(e, cot.Element{Name: "remarks", Text: remarks})
-	return withElement(e, source)
 }
 
 // withElement returns an event in which an element replaces all of its name.

@@ -76,11 +76,14 @@ type Emergencies struct {
 	conn    atomic.Pointer[uplink.Conn] // nil while the server is unreachable
 	echoes  chan cot.Event
 	woken   chan struct{}
+	leaving chan chan struct{} // Run closes the inner channel when it has left
 }
 
 // NewEmergencies returns Emergencies that are not running yet.
 func NewEmergencies(c EmergencyConfig) *Emergencies {
-	return &Emergencies{config: c, imports: newAlertImports(c), echoes: make(chan cot.Event, sendBurst), woken: make(chan struct{}, 1)}
+	return &Emergencies{
+		config: c, imports: newAlertImports(c), echoes: make(chan cot.Event, sendBurst), woken: make(chan struct{}, 1), leaving: make(chan chan struct{}),
+	}
 }
 
 // Wake asks for a step, such as after a change of policy. It does not block.
@@ -125,7 +128,7 @@ func (em *Emergencies) HearArchived(uid string, cancelled time.Time) {
 	em.Wake()
 }
 
-// Run serves until ctx ends.
+// Run serves until ctx ends or Leave is called.
 func (em *Emergencies) Run(ctx context.Context) {
 	exports, wasBusy := newEmergencyExports(em.config), false
 	for ctx.Err() == nil {
@@ -150,6 +153,10 @@ func (em *Emergencies) Run(ctx context.Context) {
 			case <-changed:
 			case <-em.woken:
 			case <-poll:
+			case done := <-em.leaving:
+				em.leave(ctx, exports)
+				close(done)
+				return
 			case <-ctx.Done():
 			}
 		}
@@ -183,6 +190,8 @@ func (em *Emergencies) exportChangesUntil(ctx context.Context, pause <-chan time
 func (em *Emergencies) step(ctx context.Context, exports *emergencyExports) (busy bool, err error) {
 	host, err := em.config.Open(ctx)
 	if err != nil {
+		exports.conn = em.conn.Load()
+		exports.warnIfLockedOut()
 		return false, err
 	}
 	all, own, err := host.Emergencies(ctx)

@@ -70,7 +70,7 @@ func (n *fakeNode) importAlert(e cot.Event) {
 	switch {
 	case e.Type == object.Cancel:
 		delete(n.stored.theirs, e.UID)
-	case !known || old.Callsign() != e.Callsign() || time.Since(old.stored) > object.AlertLife/2:
+	case !known || old.Callsign() != e.Callsign() || time.Since(old.stored) > object.RenewInterval:
 		n.stored.theirs[e.UID] = importedAlert{OwnAlert{Event: e}, time.Now()}
 	default:
 		return
@@ -416,7 +416,7 @@ func TestTheServersAlertIsMarkedOrEndedAfterAnOutage(t *testing.T) {
 		if repeats {
 			n.wantLabel(t, label)
 		} else {
-			n.wantLabel(t, unconfirmedLabel+label)
+			n.wantLabel(t, object.UnconfirmedLabel+label)
 			hq.send(alertEvent("911", label, 50))
 			hq.stay(moment)
 			n.wantLabel(t, label)
@@ -424,7 +424,7 @@ func TestTheServersAlertIsMarkedOrEndedAfterAnOutage(t *testing.T) {
 
 		outage(func() { hq.send(cancellation("911", label, time.Now())) })
 		if !repeats {
-			n.wantLabel(t, unconfirmedLabel+label)
+			n.wantLabel(t, object.UnconfirmedLabel+label)
 			n.markDone("911")
 			hq.stay(moment)
 		}
@@ -446,11 +446,11 @@ func TestTheServersAlertNeverVanishesByItself(t *testing.T) {
 		n.server.Restart()
 		n.start(t)
 		time.Sleep(object.AlertLife + time.Hour) // virtual time
-		n.wantLabel(t, unconfirmedLabel+label)
+		n.wantLabel(t, object.UnconfirmedLabel+label)
 		n.stop()
 		n.start(t)
 		time.Sleep(moment) // virtual time: a restart confirms nothing
-		n.wantLabel(t, unconfirmedLabel+label)
+		n.wantLabel(t, object.UnconfirmedLabel+label)
 	})
 }
 
@@ -480,10 +480,10 @@ func FuzzEmergencyEvents(f *testing.F) {
 		exports.transmission("a").version = 3
 		exports.hear(&e)
 		stamped, _ := imports.hear(e)
-		if isBroadcastAlert(&e) && isUnconfirmed(&stamped) {
+		if isBroadcastAlert(&e) && object.IsUnconfirmed(&stamped) {
 			t.Error("the server has marked its own alert as unconfirmed")
 		}
-		if marked := imports.withMark(stamped, true); !isUnconfirmed(&marked) {
+		if marked := object.WithMark(stamped, "hq", true); !object.IsUnconfirmed(&marked) {
 			t.Error("a marked alert is not unconfirmed")
 		}
 	})

@@ -111,6 +111,11 @@ type emergencyExports struct {
 	transmissions map[string]*transmission // by uid
 	connected     time.Time                // when a step last had a connection, or the start
 
+	// These outlast the host, so that the server can be warned without it.
+	active  []*export // the active emergencies that the server may have
+	stepped time.Time
+	warned  *uplink.Conn // that has had the warning since the last step
+
 	// These hold during a step.
 	host  EmergencyHost
 	table table[export]
@@ -156,6 +161,8 @@ func (ex *emergencyExports) step(ctx context.Context, host EmergencyHost, conn *
 		ex.connected = time.Now()
 	}
 	ex.host, ex.conn = host, conn
+	ex.active, ex.warned = nil, nil
+	ex.stepped = time.Now()
 	ex.table = table[export]{host.Store(), "emergencies/" + ex.config.Server}
 	exports, listed := ex.table.all(), map[string]Emergency{}
 	for _, e := range all {
@@ -172,6 +179,9 @@ func (ex *emergencyExports) step(ctx context.Context, host EmergencyHost, conn *
 		if active := isListed && !e.Ended; active || hidden {
 			busy = true
 			activeAtServer[x.UID] = activeAtServer[x.UID] || x.owesEnd()
+			if x.owesEnd() {
+				ex.active = append(ex.active, x)
+			}
 			delete(exports, id)
 		}
 	}
@@ -276,7 +286,7 @@ func (ex *emergencyExports) isFromServer(e Emergency, x *export) bool {
 	if e.Marker == nil {
 		return false
 	}
-	source := e.Marker.Find(sourceElement)
+	source := e.Marker.Find(object.SourceElement)
 	heard := ex.config.IsImported != nil && ex.config.IsImported(e.Marker)
 	mayBeOurs := (x.Left || x.LeftBefore) && source == nil // its sender is also a client there
 	if heard && !mayBeOurs && !x.FromServer {
@@ -284,7 +294,7 @@ func (ex *emergencyExports) isFromServer(e Emergency, x *export) bool {
 		x.Left, x.Inherited = false, false
 		ex.table.set(e.ID, *x)
 	}
-	return x.FromServer || source.Attr("id") == ex.config.Server || isUnconfirmed(e.Marker)
+	return x.FromServer || source.Attr("id") == ex.config.Server || object.IsUnconfirmed(e.Marker)
 }
 
 // tell sends a sender each kind of news once.

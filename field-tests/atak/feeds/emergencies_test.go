@@ -89,16 +89,46 @@ func testEmergencies(t *testing.T, program takserver.Program) {
 	}
 	u.gets(u.carol, object.Cancel, "hq-9-1-1")
 
+	t.Log("the gateway is disconnected during emergencies")
+	u.must(u.hq.Send(alert("hq-second", "SECOND-Alert")))
+	u.gets(u.carol, "b-a-o-tbl", "SECOND-Alert")
+	u.must(u.alice.Send(alert("0171-again", "again-Alert")))
+	sos = u.gets(u.hq, "b-a-o-tbl", "again-Alert").UID
+	u.until(u.bravo, "", "", "atak", "disconnect")
+	u.gets(u.hq, "from alice is UNCONFIRMED")
+	u.gets(u.hq, "b-a-o-tbl", "UNCONFIRMED again-Alert")
+	u.count(u.hq, 0, object.Cancel, sos)
+	u.gets(u.alice, "This gateway is disconnected", "was sent a warning")
+	u.gets(u.carol, "b-a-o-tbl", "UNCONFIRMED SECOND-Alert")
+	u.finish("SOS", "mast")
+	u.gets(u.carol, object.Cancel, "hq-second")
+
 	u.count(u.alice, 0, "begin the text")
 	for _, private := range []string{"carol", "patrol", "0171"} {
 		u.count(u.hq, 0, private)
 	}
 }
 
+func TestHeadquartersIsWarnedWhenTheGatewayUserIsRevoked(t *testing.T) {
+	u := newUnit(t, takserver.Taky)
+	asAdmin := func(args ...string) {
+		u.until(u.alpha, scenario.AdminPassword, "", append(args, "--admin-password-file", "-")...)
+	}
+	asAdmin("policy", "set", "scouts", "--new", "--member", "alice", "--tak-gateway", "mast")
+	u.asUser(u.bravo, "atak", "connect", "mast", u.pkg)
+	u.gets(u.alice, "COMMAND (not end-to-end)")
+	u.must(u.alice.Send(alert("0171-9-1-1", "alice-Alert")))
+	u.gets(u.alice, "Your SOS", "was sent to everybody")
+
+	asAdmin("revoke", "user", "mast")
+	u.gets(u.hq, "from alice is UNCONFIRMED")
+	u.count(u.hq, 0, object.Cancel)
+}
+
 // finish makes the user at alpha mark a sender's reports of one form as done.
 func (u *unit) finish(form, sender string) {
 	for line := range strings.Lines(u.until(u.alpha, "", form, "form", "table")) {
-		if fields := strings.Fields(line); slices.Contains(fields, form) && slices.Contains(fields, sender) {
+		if fields := strings.Fields(line); slices.Contains(fields, form) && slices.Contains(fields, sender) && !slices.Contains(fields, "cancelled") {
 			u.until(u.alpha, "", "", "form", "done", fields[0])
 		}
 	}

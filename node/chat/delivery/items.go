@@ -43,6 +43,9 @@ func (ob *outbox) giveItem(ctx context.Context, r *history.Record, to []identity
 // older version can still arrive. Because short-lived items are numerous, the tombstone lasts
 // at most 100 times the item's TTL.
 func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
+	if r.Emergency() && lt.items.Prolong(t, r, lt.rules.MayShare(chat.TypeItem) == nil) {
+		return
+	}
 	was := *r
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	if r.Out {
@@ -55,7 +58,7 @@ func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 	t.Then(func() {
 		lt.undelivered.forget(r.Msg)
 		if len(was.Item.Body) > 0 {
-			lt.items.Show(chat.UpdateItem, &was)
+			lt.items.ShowEnded(was)
 		}
 	})
 }

@@ -79,6 +79,9 @@ func compare(a, b *history.Record) int {
 }
 
 func (sh *Shelf) expired(r *history.Record) bool {
+	if e := importedEvent(r); e != nil {
+		return sh.isClosed(r, e)
+	}
 	return r.Gone || sh.Elapsed() >= r.Ends && !r.Saved()
 }
 
@@ -127,6 +130,9 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 		v.Body = r.Item.Body
 		v.HasFile = r.File != nil && r.File.Done
 	}
+	if e := importedEvent(r); e != nil && !v.Deleted {
+		sh.viewImported(&v, r, *e)
+	}
 	if !r.Out || r.Synced {
 		v.Came = sh.stamps.Got(r)
 		if r.AwaitsFetch() {
@@ -172,11 +178,20 @@ func (sh *Shelf) Show(kind chat.UpdateKind, r *history.Record) {
 	sh.hist.Writer.Announce(func() { sh.Cfg.Notify(sh.User, chat.Update{Kind: kind, Item: &change}) })
 }
 
+// ShowEnded notifies the user's clients that a row has expired. r is the row before its content was erased.
+func (sh *Shelf) ShowEnded(r history.Record) {
+	item := *r.Item
+	item.Body = nil
+	r.Item = &item
+	sh.Show(chat.UpdateItem, &r)
+}
+
 // Take adds a received version to t. The versions that it replaces are erased only once it is
 // durable, so that a crash cannot lose both.
 func (sh *Shelf) Take(t *history.Tx, r *history.Record) {
 	r.Item.Place = sh.hist.ItemPlace(r.To(), sh.author(r), r.Item.Item)
 	sh.inheritSince(r.Item, t.Rows)
+	sh.awaitRenewal(r)
 	if r.Saved() {
 		sh.noteSavedVersion(r)
 	}
@@ -217,6 +232,9 @@ func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
 	}
 	if !slices.ContainsFunc(lost, func(o *history.Record) bool { return o.Msg == r.Msg }) {
 		sh.Show(chat.UpdateItem, r)
+	}
+	if r.Item.Space == closingSpace {
+		sh.showClosed(r)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/items"
 	"outrider/node/chat/users"
 	"outrider/node/internal/base/reportstep"
 	"outrider/node/internal/httpapi/httpd"
@@ -81,7 +82,11 @@ func (e *Entry) add(ctx context.Context, user fieldreport.Sender, kind, once str
 	for _, p := range e.copies {
 		d.To = p.In
 		s.Emergency, s.Version = e.ID[:reportstep.EmergencyIDLen], p.Version
-		failures = append(failures, send())
+		err := send()
+		if err == nil && kind == Done && e.unconfirmed { // its gateway may be gone
+			_, err = user.Talk().Items().Put(ctx, items.Closing(p.Item))
+		}
+		failures = append(failures, err)
 	}
 	if slices.Contains(failures, nil) {
 		return nil
@@ -90,9 +95,9 @@ func (e *Entry) add(ctx context.Context, user fieldreport.Sender, kind, once str
 }
 
 // withdraw ends the user's own SOS in all its conversations.
-func (e *Entry) withdraw(ctx context.Context, items chat.Items) (err error) {
+func (e *Entry) withdraw(ctx context.Context, shelf chat.Items) (err error) {
 	for _, p := range e.copies {
-		_, failed := items.Put(ctx, chat.ItemDraft{To: p.In, Space: p.Space, Key: p.Key, Personal: true, Precedence: p.Precedence, TTL: object.AlertLife})
+		_, failed := shelf.Put(ctx, chat.ItemDraft{To: p.In, Space: p.Space, Key: p.Key, Personal: true, Precedence: p.Precedence, TTL: object.AlertLife})
 		err = errors.Join(err, failed)
 	}
 	return err

@@ -27,7 +27,7 @@ type Entry struct {
 	sender      identity.UserID
 	urgent      bool
 	replaced    bool
-	unconfirmed bool             // an SOS that its TAK server has stopped confirming
+	unconfirmed bool             // an SOS from a TAK server that nothing confirms any more; Done closes it
 	unread      bool             // one of its urgent texts is
 	copies      []items.Personal // of an SOS, one for each conversation, the newest first
 	log         log
@@ -134,7 +134,7 @@ func (e *Entry) nextSteps(user string) (next []string) {
 	if unfinished && !ownSOS && !includes(e.Takers, user) {
 		next = append(next, Taken)
 	}
-	if closable := e.unconfirmed && !e.isDoneAsItStands(); unfinished || closable {
+	if unfinished || e.unconfirmed {
 		next = append(next, Done)
 	}
 	if e.State != Open {

@@ -102,8 +102,8 @@ func TestOnlyADoneAfterTheMarkClosesAnUnconfirmedSOS(t *testing.T) {
 		if got := e.isDoneAsItStands(); got != closes {
 			t.Errorf("a step for version %d: closes = %v, want %v", version, got, closes)
 		}
-		if got := slices.Contains(e.Next, Done); got == closes {
-			t.Errorf("a step for version %d: done is offered again = %v, want %v", version, got, !closes)
+		if !slices.Contains(e.Next, Done) {
+			t.Errorf("a step for version %d: the next steps are %v, want done while it is on the map", version, e.Next)
 		}
 	}
 }

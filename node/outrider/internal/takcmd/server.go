@@ -122,7 +122,7 @@ func atakDisconnectCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:         "disconnect",
 		Short:       "Disconnect this node from its TAK server",
-		Long:        "Disconnect erases the node's certificate for the TAK server. Messages for the\nserver's people wait until the node is connected again, or they expire.\nEnd the members' emergencies first, or the server keeps them active.",
+		Long:        "Disconnect erases the node's certificate for the TAK server. Messages for the\nserver's people wait until the node is connected again, or they expire.\nActive emergencies stay on both sides, and are labelled UNCONFIRMED.",
 		Example:     "  outrider atak disconnect",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning),
