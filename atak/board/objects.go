@@ -319,6 +319,9 @@ func (o *Objects) Relay(ctx context.Context, to ConversationID, e cot.Event) err
 // Put stores an event as an item, unless it is a duplicate. If isMoving is true, the event is
 // delayed until Interval has passed since the previous version.
 func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot.Event, isMoving bool) error {
+	if from != nil {
+		e = object.WithoutSource(e)
+	}
 	body, err := object.Pack(e)
 	if err != nil {
 		return err

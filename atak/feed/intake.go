@@ -15,6 +15,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/internal/uplink"
+	"outrider/atak/object"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 )
@@ -204,6 +205,7 @@ func (in *intake) skewOf(e *cot.Event) time.Duration {
 
 // take imports an event: if admit accepts it, it is queued for the local clients and for the mesh.
 func (in *intake) take(j job) {
+	j.Event = object.WithoutSource(j.Event)
 	if in.admit(&j) {
 		in.show(j)
 		in.carry(j)

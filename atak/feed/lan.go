@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/object"
 	"outrider/atak/stream"
 )
 
@@ -181,6 +182,7 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	if !ok {
 		return
 	}
+	j.Event = object.WithoutSource(j.Event)
 	// Only a device's report of its own position has an endpoint, the device's address.
 	isOwnPosition := stream.IsPosition(&j.Event) && j.Find("contact").Attr("endpoint") != ""
 	if !l.admit(&j) {

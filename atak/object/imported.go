@@ -26,6 +26,15 @@ const (
 // IsImported reports whether a feed has imported an alert from a TAK server.
 func IsImported(e *cot.Event) bool { return e.Find(SourceElement) != nil }
 
+// WithoutSource returns an event that does not count as imported. Only a server feed may claim that,
+// because an imported alert does not expire, and others can close it.
+func WithoutSource(e cot.Event) cot.Event {
+	if IsImported(&e) {
+		e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool { return d.Name == SourceElement })
+	}
+	return e
+}
+
 // IsUnconfirmed reports whether an imported alert has the mark that WithMark adds.
 func IsUnconfirmed(e *cot.Event) bool { return e.Find(SourceElement).Attr("unconfirmed") != "" }
 

@@ -56,18 +56,21 @@ func (d *Deps) feedOf(c *feed.Connection) (*feed.Feed, error) {
 	return &feed.Feed{Spec: specs[0], Connection: c, Pins: d.Folder}, nil
 }
 
-// saveServer overwrites the stored connection, and applies it. Nil means none.
+// saveServer overwrites the stored connection. Nil means none.
 func (s *Service) saveServer(c *feed.Connection) error {
 	d := &s.deps
 	raw, err := json.Marshal(c)
 	if err == nil {
 		err = keep.Supersede(d.serverPath(), identity.Seal(d.serverKey(), raw, identity.LabelTAKGateway.Prefix()), d.Shelf)
 	}
-	if b := s.Current(); err == nil && b != nil {
-		b.server.leaveFor(c, d)
-		b.server.load(d)
-	}
 	return err
+}
+
+// restartFeed applies the stored connection. It also brings back a feed that has left its server in vain.
+func (s *Service) restartFeed() {
+	if b := s.Current(); b != nil {
+		b.server.load(&s.deps)
+	}
 }
 
 // connectServer connects the node to a TAK server. It contacts the server only with the gateway
@@ -94,15 +97,29 @@ func (s *Service) connectServer(ctx context.Context, q wire.NewTAKServer) error 
 		return err
 	}
 	if s.Current() == nil {
-		err = s.SetEnabled(ctx, true, true)
+		if err := s.SetEnabled(ctx, true, true); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		_, err = s.Gateway(ctx, wire.NewTAKClient{Name: q.Name, Password: q.Password})
+	defer s.restartFeed()
+	if b := s.Current(); b != nil && !b.keepsServerAndUser(c, g) {
+		b.server.leave() // while the old user's credential is valid
 	}
-	if err != nil {
+	if _, err := s.Gateway(ctx, wire.NewTAKClient{Name: q.Name, Password: q.Password}); err != nil {
 		return err
 	}
 	return s.saveServer(c)
+}
+
+// keepsServerAndUser reports whether a new connection has the address and the gateway user of the current one.
+func (b *Bridge) keepsServerAndUser(c *feed.Connection, g grant) bool {
+	next, err := b.node.feedOf(c)
+	if err != nil {
+		return false
+	}
+	current := b.server.loaded()
+	old, err := b.gatewayCredential()
+	return err == nil && old.User == g.cred.User && current != nil && current.Remote == next.Remote
 }
 
 // checkOtherFeeds refuses a connection that would duplicate a feed of the settings, or change its user.
@@ -127,6 +144,10 @@ func (s *Service) disconnectServer() error {
 	defer s.connecting.Unlock()
 	if f, err := s.deps.loadServer(); f == nil && err == nil {
 		return nil
+	}
+	defer s.restartFeed()
+	if b := s.Current(); b != nil {
+		b.server.leave()
 	}
 	return s.saveServer(nil)
 }

@@ -30,18 +30,18 @@ func (s *serverFeed) load(d *Deps) {
 // leaveTimeout limits the wait for a feed whose connection is blocked.
 const leaveTimeout = 15 * time.Second
 
-// leaveFor lets the feed leave its server, unless the next connection has the same address. Nil means none.
-func (s *serverFeed) leaveFor(next *feed.Connection, d *Deps) {
+// loaded returns the feed, or nil.
+func (s *serverFeed) loaded() *feed.Feed {
 	s.mu.Lock()
-	old := s.feed
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	return s.feed
+}
+
+// leave lets the feed, if any, warn both sides. It then carries no emergencies until the next load.
+func (s *serverFeed) leave() {
+	old := s.loaded()
 	if old == nil {
 		return
-	}
-	if next != nil {
-		if f, err := d.feedOf(next); err == nil && f.Remote == old.Remote {
-			return
-		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()

@@ -125,6 +125,23 @@ func TestHeadquartersIsWarnedWhenTheGatewayUserIsRevoked(t *testing.T) {
 	u.count(u.hq, 0, object.Cancel)
 }
 
+func TestBothSidesAreWarnedWhenTheGatewayUserChanges(t *testing.T) {
+	u := newUnit(t, takserver.Taky)
+	u.until(u.alpha, scenario.AdminPassword, "", "policy", "set", "scouts", "--new", "--member", "alice", "--tak-gateway", "tower", "--admin-password-file", "-")
+	u.asUser(u.alpha, "atak", "connect", "tower", u.pkg)
+	u.gets(u.alice, "COMMAND (not end-to-end)")
+	sos := alert("0171-9-1-1", "alice-Alert")
+	sos.Detail = append(sos.Detail, cot.E(object.SourceElement, "id", "forged")) // a client's claim counts for nothing
+	u.must(u.alice.Send(sos))
+	u.gets(u.carol, "b-a-o-tbl", "alice-Alert")
+	u.count(u.carol, 0, object.SourceElement)
+	u.gets(u.alice, "Your SOS", "was sent to everybody")
+
+	u.asUser(u.alpha, "atak", "connect", "carol", u.pkg)
+	u.gets(u.hq, "from alice is UNCONFIRMED")
+	u.gets(u.alice, "This gateway is disconnected")
+}
+
 // finish makes the user at alpha mark a sender's reports of one form as done.
 func (u *unit) finish(form, sender string) {
 	for line := range strings.Lines(u.until(u.alpha, "", form, "form", "table")) {

@@ -215,7 +215,7 @@ func (store storeFunc) put(r *httpd.Request) (any, error) {
 	}
 	e, err := o.Event(d.Key, old, r.Date())
 	if err == nil {
-		d.Body, err = object.Pack(e)
+		d.Body, err = object.Pack(object.WithoutSource(e))
 	}
 	if err != nil {
 		return nil, invalid(err.Error())

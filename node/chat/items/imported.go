@@ -23,7 +23,7 @@ const closingSpace = "sos/closed"
 // recheckInterval is the time between two sweeps of an emergency that is kept without a renewal.
 const recheckInterval = 10 * time.Minute
 
-// Closing returns the draft that closes one version of an emergency wherever that is unconfirmed.
+// Closing returns the draft that closes an unconfirmed emergency, up to the given version.
 func Closing(emergency chat.Item) chat.ItemDraft {
 	return chat.ItemDraft{
 		To: emergency.In, Space: closingSpace, Key: emergency.Key, Personal: true,
@@ -43,14 +43,23 @@ func importedEvent(r *history.Record) *cot.Event {
 	return &e
 }
 
+// lifeStart returns when a row was written, in seconds of Clock.Elapsed, so that no wrong clock matters.
+func lifeStart(r *history.Record) int64 { return r.Ends - r.TTL }
+
+func renewalDeadline(r *history.Record) int64 {
+	return lifeStart(r) + int64(object.RenewDeadline/time.Second)
+}
+
+// moveEnd changes when a row ends. It keeps the start of its lifetime, from which its age is counted.
+func moveEnd(r *history.Record, ends int64) { r.Ends, r.TTL = ends, ends-lifeStart(r) }
+
 // awaitRenewal makes a received version end when its renewal is overdue, so that the sweep announces the mark.
 func (sh *Shelf) awaitRenewal(r *history.Record) {
 	if importedEvent(r) == nil || r.Item.Lapsed {
 		return
 	}
-	deadline := r.Ends - r.TTL + int64(object.RenewDeadline/time.Second)
-	if deadline > sh.Elapsed() {
-		r.Ends = min(r.Ends, deadline)
+	if deadline := renewalDeadline(r); deadline > sh.Elapsed() {
+		moveEnd(r, deadline)
 	} else {
 		r.Item.Lapsed = true
 	}
@@ -60,15 +69,21 @@ func (sh *Shelf) renewalIsOverdue(r *history.Record) bool {
 	return r.Item.Lapsed || sh.Elapsed() >= r.Ends
 }
 
-// isClosed reports whether an imported emergency is unconfirmed, and a member has closed this version.
+// isClosed reports whether a member has closed an imported emergency while it was unconfirmed.
+// The member may have had a renewal that this node has missed.
 func (sh *Shelf) isClosed(r *history.Record, e *cot.Event) bool {
 	if !sh.renewalIsOverdue(r) && !object.IsUnconfirmed(e) {
 		return false
 	}
 	closings, _ := sh.current(sh.hist.ItemPrefix(closingSpace, r.Item.Key)) // after an error it stays open
-	version := strconv.FormatUint(r.Version(), 10)
 	return slices.ContainsFunc(closings, func(c *history.Record) bool {
-		return c.To() == r.To() && string(c.Item.Body) == version
+		version, err := strconv.ParseUint(string(c.Item.Body), 10, 64)
+		if err != nil || c.To() != r.To() {
+			return false
+		}
+		answersMark := object.IsUnconfirmed(e) && version == r.Version()
+		followsDeadline := lifeStart(c) >= renewalDeadline(r) && version >= r.Version()
+		return answersMark || followsDeadline
 	})
 }
 
@@ -95,15 +110,16 @@ func (sh *Shelf) viewImported(v *chat.Item, r *history.Record, e cot.Event) {
 }
 
 // Prolong keeps a row that the sweep is about to end, if it is an imported emergency that nobody has
-// closed, and reports whether it has done so. For a user who cannot close it, such as one who has
-// left its room, it lasts no longer than its sender has stated.
+// closed, and reports whether it has done so. For a user who cannot see or close it, such as one
+// who has left its room, it lasts as long as any other alert.
 func (sh *Shelf) Prolong(t *history.Tx, r *history.Record, mayShare bool) bool {
 	if importedEvent(r) == nil || sh.expired(r) {
 		return false
 	}
-	age := sh.Cfg.Clock.Now().Sub(sh.stamps.Wrote(r))
-	mayClose := mayShare && sh.rooms.MayWrite(r.To()) == nil
-	if !mayClose && age >= time.Duration(r.TTL)*time.Second {
+	age := time.Duration(sh.Elapsed()-lifeStart(r)) * time.Second
+	isVisible := sh.rows.Withheld(r) == "" && !sh.rows.Hidden(r.To())
+	mayClose := isVisible && mayShare && sh.rooms.MayWrite(r.To()) == nil
+	if !mayClose && age >= object.AlertLife {
 		return false
 	}
 	if !r.Item.Lapsed {
@@ -111,7 +127,8 @@ func (sh *Shelf) Prolong(t *history.Tx, r *history.Record, mayShare bool) bool {
 	}
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: sh.hist.ExpiryKey(r)})
 	r.Item.Lapsed = true
-	r.Ends, r.Run = sh.Elapsed()+int64(recheckInterval/time.Second), sh.hist.Naps.Began()
+	r.Run = sh.hist.Naps.Began()
+	moveEnd(r, sh.Elapsed()+int64(recheckInterval/time.Second))
 	sh.hist.Change(t, r)
 	t.Add(sh.hist.ExpiryOp(r))
 	return true

@@ -266,7 +266,8 @@ func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
 			continue
 		}
 		left := r.Left(sh.Elapsed())
-		if r.Out && bytes.Equal(r.Item.Body, d.Body) && r.Prec >= d.Precedence && 2*left > min(p.TTL, sh.Cfg.MaxTTL) {
+		isRepeat := r.Out && bytes.Equal(r.Item.Body, d.Body) && d.Space != closingSpace // the time of a closing matters
+		if isRepeat && r.Prec >= d.Precedence && 2*left > min(p.TTL, sh.Cfg.MaxTTL) {
 			p.Same = r
 		}
 		p.TTL = max(p.TTL, left)

@@ -57,7 +57,9 @@ func TestAnImportedEmergencyExpiresForOneWhoCannotCloseIt(t *testing.T) {
 		q.settle()
 		q.do("A", q.remove("C"))
 		q.settle()
-		q.rest(object.AlertLife + time.Hour)
+		q.rest(object.AlertLife - time.Hour)
+		q.wantAlert("BC", "UNCONFIRMED HQ")
+		q.rest(2 * time.Hour)
 		q.wantAlert("B", "UNCONFIRMED HQ")
 		q.wantAlert("C", "")
 	})
@@ -113,4 +115,62 @@ func TestOnlyAnUnconfirmedEmergencyCanBeClosed(t *testing.T) {
 		q.wantAlert("BC", "")
 		q.wantAlert("A", "UNCONFIRMED HQ") // so that it can end it for earlier releases
 	})
+}
+
+func TestAnImportedEmergencyKeepsItsAge(t *testing.T) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
+		sent := q.one("A").importAlert(toAll, false)
+		q.settle()
+		for range 3 {
+			if got := q.one("B").items(object.Space)[0].Changed; got.Sub(sent.Changed).Abs() > time.Minute {
+				t.Errorf("it was changed at %v, want %v", got, sent.Changed)
+			}
+			q.rest(object.RenewDeadline)
+		}
+	})
+}
+
+func TestAnEarlyClosingNeverTakesEffect(t *testing.T) {
+	inNetwork(t, 3, func(t *testing.T, q *squad) {
+		closing := items.Closing(q.one("A").importAlert(toAll, false))
+		q.settle()
+		must(q.one("B").tryItem(closing))
+		q.settle()
+		q.rest(object.RenewDeadline + time.Hour)
+		q.wantAlert("BC", "UNCONFIRMED HQ")
+
+		must(q.one("B").tryItem(closing))
+		q.settle()
+		q.wantAlert("BC", "")
+	})
+}
+
+func TestAClosingReachesANodeThatMissedARenewal(t *testing.T) {
+	inNetwork(t, 3, func(t *testing.T, q *squad) {
+		gateway := q.one("A")
+		renewed := gateway.importAlert(toAll, false)
+		renewed.Version += uint64(object.RenewInterval.Milliseconds()) // which C never gets
+		q.settle()
+		q.rest(object.RenewInterval + object.RenewDeadline)
+		q.wantAlert("C", "UNCONFIRMED HQ")
+		must(q.one("B").tryItem(items.Closing(renewed)))
+		q.settle()
+		q.wantAlert("C", "")
+	})
+}
+
+func TestAWithheldImportedEmergencyExpires(t *testing.T) {
+	for withheldFor, want := range map[time.Duration]string{object.AlertLife - time.Hour: "UNCONFIRMED HQ", object.AlertLife + time.Hour: ""} {
+		inNetwork(t, 2, func(t *testing.T, q *squad) {
+			gateway, b := q.one("A"), q.one("B")
+			b.node.rule(gateway.user, chat.Policy{NoLocation: "scouts"})
+			gateway.importAlert(toAll, false)
+			q.settle()
+			q.wantAlert("B", "")
+			q.rest(withheldFor)
+			b.node.rule(gateway.user, chat.Policy{})
+			q.settle()
+			q.wantAlert("B", want)
+		})
+	}
 }
