@@ -44,6 +44,7 @@ type client struct {
 	cursor   *cursor.Tracker // records which messages the device has received
 	mail     *delivery
 	wantsMap atomic.Bool // send map objects even if the cursor says that the device has them
+	replaced atomic.Bool // a newer connection of the device has closed it
 
 	mu       sync.Mutex
 	uid      string // the device's uid; empty until known
@@ -217,7 +218,9 @@ func (c *client) replaceOlder(uid string) {
 		older = older[1:]
 	}
 	for _, o := range older {
-		c.env.lose(stream.Connection, stream.Replaced)
+		if !o.replaced.Swap(true) { // two newer connections may find it at once
+			c.env.lose(stream.Connection, stream.Replaced)
+		}
 		c.clients.remove(o)
 		o.hangUp()
 	}
