@@ -45,7 +45,7 @@ type check struct {
 
 // rounds is the station's side of all checks.
 type rounds struct {
-	end   time.Time // of the one in progress
+	end   time.Time // of the one in progress, or of the wait for the budget
 	clear time.Time // when the last one began, or the channel last had no backlog
 	// budget is the airtime for the rounds of all nodes together, with their answers. It is apart from
 	// that of replies: a node that could not answer would be taken for switched off.
@@ -132,8 +132,13 @@ func (s *station) runChecks(now time.Time) (next time.Time) {
 		return next
 	}
 	givesWay := s.observed.backlogged() && now.Sub(s.rounds.clear) < backlogPause
-	if givesWay || s.rounds.budget.TokensAt(now) < 0 {
+	if givesWay {
 		return now.Add(time.Second)
+	}
+	if s.rounds.budget.TokensAt(now) < 0 {
+		// The budget recovers at all nodes at once. The first round must be heard before the others begin.
+		s.rounds.end = now.Add(jitter(max(time.Second, time.Duration(len(s.routes))*s.airtime(pingSize))))
+		return s.rounds.end
 	}
 	s.beginRound(now)
 	s.rounds.clear = now
