@@ -22,6 +22,10 @@ func (o offer) quiet() bool { return o == offerMember || o == offerStandby }
 // lostMisses is the number of unanswered requests in a row after which a host is not relied on.
 const lostMisses = 4
 
+// longestContactSilence is a little more than a contact outlasts without a frame. A contact that lasts
+// longer is kept up from another address of the node.
+const longestContactSilence = 45 * time.Minute
+
 // A farHost is what is known about the path to one address beyond the subnet.
 type farHost struct {
 	meter
@@ -35,6 +39,8 @@ type farHost struct {
 	asked  time.Time // its last request, which may be a recording
 	linked time.Time // when a link with it last began
 	named  bool      // a member has introduced it
+
+	contact bool // its node is a neighbour of the broadcast link
 
 	ours     offer
 	told     statement // what it has last been told
@@ -72,8 +78,11 @@ func (h *farHost) present(now time.Time) bool { return h.peer != nil && now.Sub(
 // agreed reports whether both ends do without links.
 func (h *farHost) agreed() bool { return h.ours.quiet() && h.theirs.Offer.quiet() }
 
+// member reports whether frames go to the host. A contact counts as present, because on a slow
+// channel one lost beacon makes a longer silence than missingFor.
 func (h *farHost) member(now time.Time) bool {
-	return h.ours == offerMember && h.theirs.Offer == offerMember && h.present(now)
+	present := h.present(now) || h.contact && now.Sub(h.heard) < longestContactSilence
+	return h.ours == offerMember && h.theirs.Offer == offerMember && present
 }
 
 // wanted reports whether the host is a member, or may become one again by being heard.

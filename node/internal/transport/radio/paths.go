@@ -141,7 +141,8 @@ func (p *paths) review(contacts map[ShortID]bool, lonely bool, now time.Time) (c
 	p.summarise(all)
 	p.makeOffers(all, contacts, now)
 	for _, h := range all {
-		keepSince(&h.joined, h.member(now) && !contacts[h.node()], now)
+		h.contact = contacts[h.node()]
+		keepSince(&h.joined, h.member(now) && !h.contact, now)
 		keepSince(&h.waiting, h.peer != nil && h.ours.quiet() && h.theirs.Offer == undecided, now)
 		mode := p.modeOf(h, lonely, now)
 		if mode != h.mode && !mode.Quiet() {

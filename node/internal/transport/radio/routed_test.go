@@ -764,3 +764,22 @@ func TestTheOnlyKnownHostIsFoundAfterLostRequests(t *testing.T) {
 		})
 	}
 }
+
+// On a slow channel, beacons are so rare that a contact outlasts a silence of missingFor.
+func TestASilentNeighbourStaysAMember(t *testing.T) {
+	now := time.Now()
+	h := &farHost{addr: addrOf(1), peer: &peer{current: true}, heard: now.Add(-2 * missingFor), theirs: statement{Offer: offerMember}}
+	h.verdict = thin
+	p := &paths{hosts: map[netip.Addr]*farHost{h.addr: h}}
+	for _, contact := range []bool{true, false} {
+		p.review(map[ShortID]bool{h.node(): contact}, false, now)
+		if got := h.member(now); got != contact {
+			t.Errorf("with contact %t: member = %t, want %t", contact, got, contact)
+		}
+	}
+	later := now.Add(longestContactSilence)
+	p.review(map[ShortID]bool{h.node(): true}, false, later)
+	if h.member(later) {
+		t.Error("an address that the node has left is still a member")
+	}
+}
