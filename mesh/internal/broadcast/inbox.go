@@ -136,6 +136,24 @@ func (w *want) coveredBy(q request) bool {
 	return len(q.missing) == 0 || slices.EqualFunc(w.missing(), q.missing, func(ours, theirs byte) bool { return ours <= theirs })
 }
 
+// incomplete reports whether the want is a bundle below the urgent class of which symbols have arrived.
+func (w *want) incomplete() bool {
+	return w.part != nil && !w.passive && w.class > Urgent && w.class < setCount
+}
+
+// repairRequestSize is what a request for one block takes in a frame.
+const repairRequestSize = 10
+
+// repairRequestBytes is what it takes to ask for all incomplete bundles.
+func (in *inbox) repairRequestBytes() (size int) {
+	for _, w := range in.wants {
+		if w.incomplete() {
+			size += repairRequestSize
+		}
+	}
+	return size
+}
+
 // asked waits for the answer to a request, ours or an overheard one.
 func (w *want) asked(now Time, t timing) {
 	w.named = w.named || w.part == nil
@@ -148,6 +166,9 @@ func (w *want) asked(now Time, t timing) {
 	}
 	if w.part != nil && (w.tries > 1 || len(w.holders) == 0) {
 		wait = max(wait, t.refill)
+	}
+	if w.incomplete() {
+		wait = max(wait, t.reask)
 	}
 	w.ready = now + wait
 	w.latest = now + t.hold

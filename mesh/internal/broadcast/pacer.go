@@ -157,6 +157,7 @@ type timing struct {
 	refill  time.Duration // for which a holder that stops in mid-transfer may be out of airtime
 	seek    time.Duration // longest pause in the search for a holder
 	rarely  time.Duration // between comparisons of a lasting difference
+	reask   time.Duration // see Engine.requestTiming
 }
 
 func timingOf(m *meter, frame, neighbours int) (t timing) {

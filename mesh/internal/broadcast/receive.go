@@ -341,13 +341,13 @@ func (e *Engine) suppress(now Time, n *neighbour, to Name, q request) {
 	case w == nil || e.in.suspect(q.key):
 	case to == 0:
 		if len(w.holders) == 0 && w.ready <= now && len(e.near.beyond(n)) == 0 {
-			w.asked(now, e.timing())
+			w.asked(now, e.requestTiming(now))
 		}
 	case holder != nil && holder.confirmed && (w.tries < 2 || len(w.holders) == 0):
 		w.heldBy(now, to)
 		w.prefer(to)
 		if w.coveredBy(q) && w.ready <= now {
-			w.asked(now, e.timing())
+			w.asked(now, e.requestTiming(now))
 		}
 	}
 }

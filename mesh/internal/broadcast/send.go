@@ -214,6 +214,18 @@ func (e *Engine) feedbackFactor(now Time) time.Duration {
 	return askers * 100 / feedbackShare
 }
 
+// requestTiming adds to the timers how long a request for an incomplete bundle is not repeated: until
+// the share of feedback has earned the requests for all of them. Their holders need far longer than a
+// round trip to answer many, and the repetitions would take the airtime of the answers.
+func (e *Engine) requestTiming(now Time) timing {
+	t := e.timing()
+	if e.cfg.Packet == nil {
+		air := e.meter.atRate(e.in.repairRequestBytes()) - e.meter.atRate(0)
+		t.reask = min(air*e.feedbackFactor(now), t.hold)
+	}
+	return t
+}
+
 // feedbackUpTo is when feedback about the classes up to last needs a frame.
 func (e *Engine) feedbackUpTo(last Class) Time {
 	at := min(e.notices.due(last), e.in.due(last, &e.near, e.timing()))
@@ -282,7 +294,7 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 	}
 	if len(e.near.all) > 0 {
 		e.in.review(now, &e.near, e.host.Wants)
-		e.in.fill(now, b, e.in.foremost(), last, &e.near, e.timing())
+		e.in.fill(now, b, e.in.foremost(), last, &e.near, e.requestTiming(now))
 	}
 	if b.empty() && e.feedbackDue() > now {
 		return // the rest does not deserve a frame
