@@ -119,13 +119,34 @@ func (x *exchange) hear(h heardNote, now time.Duration) {
 	if fresh {
 		x.evidence.addNode(r)
 		x.retryIfInexact(h, now)
-	} else if r = h.readingAt(h.made); x.evidence.wouldMatter(r) || x.correctsLead(h, r) {
+	} else if x.raisesDoubt(h) {
 		x.ask(h.id, now)
 	}
 	if h.Asks {
 		h.answerAt, h.direct = now+x.turn(), fresh
 	}
 	x.heard = append(x.heard[max(0, len(x.heard)+1-maxHeard):], h)
+}
+
+// raisesDoubt reports whether a note without an echo is worth a question. The queues of a slow
+// channel delay a note without ageing it, so its time seems to lag. Questions about that would
+// lengthen those queues, and so cause more questions.
+func (x *exchange) raisesDoubt(h heardNote) bool {
+	r, lead := h.readingAt(h.made), x.evidence.verdict.lead
+	if x.correctsLead(h, r) {
+		return true
+	}
+	if !x.evidence.wouldMatter(r) {
+		return false
+	}
+	lag := lead.zero.Sub(r.zero)
+	mayHaveQueued := lag > tolerance && lag <= tolerance+queueWindows*x.window
+	fromOriginOfLead := lead.relayed && !r.relayed && r.origin == lead.origin // which may have been corrected
+	if !mayHaveQueued || lead.weight() == 0 || fromOriginOfLead {
+		return true
+	}
+	r.zero = lead.zero
+	return x.evidence.wouldMatter(r)
 }
 
 // measure returns the reading of a note that echoes one of this node. The
@@ -249,8 +270,7 @@ func (x *exchange) made(id noteID, at time.Duration) {
 func (x *exchange) stillInDoubt() bool {
 	settled := 0
 	for _, h := range x.heard {
-		r := h.readingAt(h.made)
-		if slices.Contains(x.doubted, h.id) && !x.evidence.wouldMatter(r) && !x.correctsLead(h, r) {
+		if slices.Contains(x.doubted, h.id) && !x.raisesDoubt(h) {
 			settled++
 		}
 	}
@@ -293,7 +313,11 @@ func (x *exchange) owesAnswer(question heardNote, r reading) bool {
 	switch {
 	case r.source == sourceNone:
 		return false
-	case question.direct, r.local && r.authoritative():
+	case question.direct:
+		return true
+	case theirs.source.primary() && !theirs.relayed: // it keeps its own time, and only checks another node's
+		return false
+	case r.local && r.authoritative():
 		return true
 	case r.weight() == 0 && (theirs.weight() > 0 || theirs.agrees(r)):
 		return false

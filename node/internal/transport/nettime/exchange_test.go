@@ -123,6 +123,69 @@ func TestARecordingMovesNoClock(t *testing.T) {
 	}
 }
 
+// On a slow channel a note waits for minutes in queues that do not age it.
+func TestOnlyALagBeyondTheQueuesIsQuestioned(t *testing.T) {
+	const slow, fast = 40 * time.Second, time.Second // windows
+	for name, c := range map[string]struct {
+		window, off time.Duration
+		asks        bool
+	}{
+		"delayed on a slow channel":    {slow, -4 * time.Minute, false},
+		"ahead on a slow channel":      {slow, 4 * time.Minute, true},
+		"far behind on a slow channel": {slow, -time.Hour, true},
+		"behind on a fast channel":     {fast, -4 * time.Minute, true},
+	} {
+		m := newMember(at(1, sourceNTP, 0), rand.New(rand.NewPCG(1, 0)))
+		m.window = c.window
+		m.hear(heardNote{note: noteOf(at(0, sourceNTP, c.off), 0), signer: identity.NodeID{2}}, 0)
+		if n, _ := m.due(c.window); n.Asks != c.asks {
+			t.Errorf("%s: asks = %t, want %t", name, n.Asks, c.asks)
+		}
+	}
+}
+
+func TestALagThatWasMeasuredIsNotQuestionedAgain(t *testing.T) {
+	m := newMember(at(1, sourceNTP, 0), rand.New(rand.NewPCG(1, 0)))
+	m.window = 40 * time.Second
+	m.evidence.addNode(at(2, sourceNTP, -4*time.Minute))
+	m.hear(heardNote{note: noteOf(at(0, sourceNTP, -4*time.Minute), 0), signer: identity.NodeID{2}}, 0)
+	if n, _ := m.due(m.window); n.Asks {
+		t.Error("the node asks about a clock that it knows to be behind")
+	}
+}
+
+func TestACorrectionOfTheOriginIsQuestionedOnASlowChannel(t *testing.T) {
+	m := newMember(at(1, sourceStopped, -day), rand.New(rand.NewPCG(1, 0)))
+	m.window = 40 * time.Second
+	m.evidence.addNode(at(2, sourceNTP, 5*time.Minute).through(3))
+	m.hear(heardNote{note: noteOf(at(0, sourceNTP, 0), 0), signer: identity.NodeID{2}}, 0)
+	if n, _ := m.due(m.window); !n.Asks {
+		t.Error("the node keeps to the time that its origin has taken back")
+	}
+}
+
+func TestOnlyTheDoubtedNodeAnswersOneWithItsOwnSource(t *testing.T) {
+	doubted := noteID{1}
+	for name, c := range map[string]struct {
+		asker   source
+		about   noteID
+		answers bool
+	}{
+		"about this node":          {sourceNTP, doubted, true},
+		"about another node":       {sourceNTP, noteID{2}, false},
+		"the asker needs the time": {sourceStopped, noteID{2}, true},
+	} {
+		m := newMember(at(1, sourceNTP, 0).ofAdmin(), rand.New(rand.NewPCG(1, 0)))
+		m.made(doubted, 0)
+		question := noteOf(at(0, c.asker, 0), 0)
+		question.Asks, question.Echoes = true, []echo{{ID: c.about}}
+		m.hear(heardNote{note: question, id: noteID{3}, signer: identity.NodeID{2}}, 0)
+		if _, answers := m.due(time.Minute); answers != c.answers {
+			t.Errorf("%s: answers = %t, want %t", name, answers, c.answers)
+		}
+	}
+}
+
 func TestFalseAgesStayWithinTheRoundTrip(t *testing.T) {
 	const asked, roundTrip = time.Hour, 10 * time.Second
 	for _, age := range []uint16{0, 5, 600, 65535} {

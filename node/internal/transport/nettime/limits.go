@@ -36,6 +36,8 @@ const (
 	minTurn = 250 * time.Millisecond
 	// turnBytes is the airtime of one member's turn on a slow channel: about two notes.
 	turnBytes = 400
+	// queueWindows is how many such windows a note may wait in the queues of a busy channel.
+	queueWindows = 10
 	// patience is how long a node waits for answers before it asks again, beside their spread.
 	patience = 8 * time.Second
 	// maxRetries bounds the repetitions of a measurement that missed the goal.
