@@ -35,6 +35,9 @@ type Company struct {
 	Seed  uint64
 	// People is how many share the nodes evenly in RunTurnover, two for each at least. RunCompany has one at each.
 	People int
+	// Slowness is the airtime of a message on the slowest net, relative to Company96. RunTurnover
+	// waits so much longer for a newcomer's certificates, whose size cannot be fitted to a net.
+	Slowness float64
 	// Brief ends RunTurnover after the first message, the positions and one revocation.
 	Brief bool
 	// Narrate, if set, is told the results so far after each step of RunTurnover.

@@ -79,8 +79,8 @@ func (m *member) upload(ctx context.Context, name, to string, size int) error {
 	return answer.Body.Close()
 }
 
-func (m *member) meet(ctx context.Context, other *member) error {
-	if !until(ctx, 10*time.Minute, func() bool {
+func (m *member) meet(ctx context.Context, other *member, most time.Duration) error {
+	if !until(ctx, most, func() bool {
 		var list struct{ Users []wire.User }
 		return m.do(ctx, "GET", "users", nil, &list) == nil && slices.ContainsFunc(list.Users, func(u wire.User) bool { return u.Name == other.name })
 	}) {

@@ -34,7 +34,7 @@ func (r *run) garrison() error {
 			return err
 		}
 	}
-	if err := each(r.unit()[1:], func(m *member) error { return errors.Join(m.start(r.ctx), first.meet(r.ctx, m)) }); err != nil {
+	if err := each(r.unit()[1:], func(m *member) error { return errors.Join(m.start(r.ctx), first.meet(r.ctx, m, meetPatience)) }); err != nil {
 		return err
 	}
 	var room struct{ In string }
@@ -218,7 +218,7 @@ func (r *run) newcomer() error {
 		return err
 	}
 	r.mark("join")
-	return errors.Join(m.start(r.ctx), first.meet(r.ctx, m),
+	return errors.Join(m.start(r.ctx), first.meet(r.ctx, m, meetPatience),
 		first.insist(r.ctx, "rooms/"+r.room+"/add", object{"members": []string{Name(m.node)}}, nil), r.write("text", first))
 }
 

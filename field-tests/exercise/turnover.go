@@ -34,6 +34,8 @@ const (
 	keyLife = 7*24*time.Hour + time.Hour
 	// patience is how long anything may take before it counts as Never.
 	patience = 3 * time.Hour
+	// meetPatience is that for a newcomer's certificates on the nets of Company96.
+	meetPatience = 10 * time.Minute
 	// quietPercent is the airtime up to which a net counts as idle.
 	quietPercent = 20
 	// renewalFlashes are sent a minute apart, so that some meet the new key on its way.
@@ -255,7 +257,8 @@ func (t *turnover) join() error {
 			return err
 		}
 		// A message is for the members whom its sender knows.
-		if err := t.members[0].meet(t.ctx, newcomer); err != nil {
+		most := min(time.Duration(max(t.plan.Slowness, 1)*float64(meetPatience)), patience)
+		if err := t.members[0].meet(t.ctx, newcomer, most); err != nil {
 			return err
 		}
 		return t.flashes(Join, time.Minute, t.members[0], newcomer)

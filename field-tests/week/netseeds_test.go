@@ -27,12 +27,25 @@ func drawNet(r *rand.Rand) (n exercise.Net) {
 	return n
 }
 
+// deliveryAirtime is the airtime of a short message across a net, with the repair of its losses.
+func deliveryAirtime(n exercise.Net) time.Duration {
+	return time.Duration(float64(radioPath{n}.airtime()) / (1 - n.Loss))
+}
+
+// slowestAirtime is the deliveryAirtime of a company's slowest net.
+func slowestAirtime(p exercise.Company) (slowest time.Duration) {
+	for _, n := range p.Nets {
+		slowest = max(slowest, deliveryAirtime(n))
+	}
+	return slowest
+}
+
 // drawCompany draws two to four nets. Each joins an earlier one by one bridge or two. The work fits a
 // third of the slowest net.
 func drawCompany(seed uint64) exercise.Company {
 	r := rand.New(rand.NewPCG(seed, 513))
 	p := exercise.Company{Seed: seed}
-	var slowest, slowestTeam time.Duration
+	var slowestTeam time.Duration
 	for i := range 2 + r.IntN(3) {
 		n := drawNet(r)
 		n.Name = fmt.Sprint("net", i)
@@ -56,13 +69,12 @@ func drawCompany(seed uint64) exercise.Company {
 			n.Radio = drawMedium(seed, i, n.Radio, len(n.Nodes))
 		}
 		n.Team = i == 0 || r.IntN(3) > 0
-		frame := time.Duration(float64(radioPath{n}.airtime()) / (1 - n.Loss))
-		slowest = max(slowest, frame)
 		if n.Team {
-			slowestTeam = max(slowestTeam, frame)
+			slowestTeam = max(slowestTeam, deliveryAirtime(n))
 		}
 		p.Nets = append(p.Nets, n)
 	}
+	slowest := slowestAirtime(p)
 	// In each period there is a text and a FLASH that all confirm, and a direct text that may need new keys.
 	p.AllEvery = max(40*time.Second, time.Duration(30+8*p.Nodes)*slowest)
 	p.TeamEvery = max(10*time.Second, 80*slowestTeam)
@@ -100,6 +112,7 @@ func TestNetSeeds(t *testing.T) {
 		}
 		p.People = p.Nodes * (2 + rand.New(rand.NewPCG(seed, 514)).IntN(2))
 		p.TAK = seed%2 == 0
+		p.Slowness = slowestAirtime(p).Seconds() / slowestAirtime(exercise.Company96()).Seconds()
 		playTurnover(t, p)
 	})
 }
