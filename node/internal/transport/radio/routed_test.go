@@ -187,9 +187,12 @@ func TestThinRoutedPathsAreFound(t *testing.T) {
 					t.Errorf("probes took %v of 20 minutes, want at most 1.5 %%", idle)
 				}
 				a.await("members that stay", 0, hasMembers(nodes-1))
-				if p := a.hosts[1].Path(first); p.Mode != Broadcast || p.Open() || !p.Neighbour || a.hosts[1].Serve(first, 1) {
+				if p := a.hosts[1].Path(first); p.Mode != Broadcast || p.Open() || !p.Neighbour {
 					t.Errorf("path = %+v, want a neighbour without links", p)
 				}
+				// Losses can leave lostMisses requests in a row unanswered. Dials are then served until the next answer.
+				a.set(func() { a.loss = 0 })
+				a.await("dials refused", time.Minute, func(h *host) bool { return h.index != 1 || !h.Serve(first, 1) })
 			})
 		})
 	}
