@@ -86,7 +86,7 @@ setup: go
 
 # Compiled before any test's deadline runs.
 programs: go
-	$(STAGE) programs sh -c '$(GO) list -export ./node/outrider >/dev/null && make -s bin/nats-server'
+	$(STAGE) programs sh -c 'sh .ci/released-modules && $(GO) list -export ./node/outrider >/dev/null && make -s bin/nats-server'
 
 # The tiers. In each, the compiler, the analysers and the simulations trade memory for time.
 test gate check test-all: export GOGC := 400
