@@ -49,11 +49,11 @@ func TestTheMapLeadsToAPlace(t *testing.T) {
 	bob.Run("object", "put", "amber", "48,11", "48.005,11", "48.009,11", "--kind", "route", "--label", "Amber")
 	s.Shows("#map-badge", "1")
 	s.Must(s.Go("#/map"))
+	s.Shows("#map .mark-person .symbol-text", "Bo") // out of view once the map is centred on the user
+	s.Shows("#map-news", "Amber")
 	walkTo(s, 48)
 	s.Must(s.Click("#map-own"))
 	s.Shows("#map .is-own", "")
-	s.Shows("#map .mark-person .symbol-text", "Bo")
-	s.Shows("#map-news", "Amber")
 	review(s, "nav-news")
 	s.Must(s.Click("#map-news"))
 	s.Lacks("#map-badge", "")
