@@ -73,7 +73,7 @@ type confirmations struct {
 
 // silence is a neighbour's record of not confirming.
 type silence struct {
-	doubted bool // it has not answered the last question
+	doubted bool // it has not answered the last question, or would not hear one
 	series  int  // of attempts in a row that it has not answered
 	until   Time // before which only Retry asks it again
 	answers limit.Bucket
@@ -112,6 +112,7 @@ func (e *Engine) follow(now Time, it Item, targets []Name) {
 
 // Retry repeats an urgent message in redundant frames, because its recipients have not confirmed
 // it. Nothing is sent if all neighbours hold it, unless missing says that other nodes were lost.
+// For those, the repetition is due at once if no awaited neighbour would hear a question.
 // A packet radio has only one method, and repeats messages by itself.
 func (e *Engine) Retry(now Time, key Key, missing bool) {
 	it, held := e.item(key)
@@ -130,9 +131,14 @@ func (e *Engine) Retry(now Time, key Key, missing bool) {
 		f.due = now
 		f.late = true
 	}
+	hearsQuestions := func(name Name) bool { return e.near.get(name).confirmed }
+	if missing && f.attempts < questions && !slices.ContainsFunc(e.awaited(now, f), hearsQuestions) {
+		f.attempts = questions
+		f.due = now
+	}
 }
 
-// Doubted lists the neighbours that have left a question about an urgent message unanswered.
+// Doubted lists the neighbours for which an urgent message had to be repeated, and that have not answered.
 func (e *Engine) Doubted() []Name {
 	return e.near.names(func(n *neighbour) bool { return n.silence.doubted })
 }
@@ -282,9 +288,11 @@ func (e *Engine) pollConfirm(now Time) (frame []byte, next Time) {
 func (e *Engine) nextAttempt(now Time) (first *followUp, at Time) {
 	at = never
 	for _, f := range e.confirms.open {
+		// A further push of a short message would not reach the missing nodes. Their repetition replaces it.
+		forMissing := f.missing && f.Size <= expressSize && e.out.hasSent(f.Key)
 		switch {
 		case f.due == never:
-		case e.out.find(f.Key) != nil: // the wait begins when it has left
+		case e.out.find(f.Key) != nil && !forMissing: // the wait begins when it has left
 			f.due = max(f.due, now+e.attemptPause(now, min(f.attempts, 1)))
 		case f.due > now:
 		case !f.missing && len(e.awaited(now, f)) == 0, !f.forced && !e.out.hasSent(f.Key): // another holder has sent it in our place

@@ -61,7 +61,8 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if m.slots.seen(now) { // a short gap or wait may be due to the slots alone
 		showsRate = paired || lost == 0 && excess > gap+slotJitter
 	}
-	if n.confirmed && 4*size >= e.frameSize() && showsRate {
+	measurable := n.confirmed && h.flags&flagRedundant == 0 // its other copies may have filled the gap
+	if measurable && 4*size >= e.frameSize() && showsRate {
 		m.sample(now, size, gap)
 		period := e.probePeriod()
 		if m.differs(m.samples[0], 100) {
@@ -71,7 +72,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	}
 	// The gap before a short frame is its airtime if it had to wait, and never less than that.
 	waited := excess > gap/2+minKeying && e.pacer.leaves < m.arrived-m.air(size) // but not for one of our frames
-	if n.confirmed && 4*size < e.frameSize() && (paired || waited || gap < m.air(size)*2/3) {
+	if measurable && 4*size < e.frameSize() && (paired || waited || gap < m.air(size)*2/3) {
 		m.sampleShort(size, gap)
 	}
 	wait := excess - m.atRate(size) // the lowest delay includes the keying
