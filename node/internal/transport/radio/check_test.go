@@ -80,6 +80,27 @@ func TestOneOfTheVanishedNodesGetsAUnicastCopy(t *testing.T) {
 	})
 }
 
+func TestALowRateOfProbesDeniesNoNodeItsUnicastCopy(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		c := a.hosts[0].Channels()[0]
+		var others []identity.NodeID
+		for _, o := range a.hosts[1:] {
+			others = append(others, o.id())
+		}
+		const broadcasts = 2
+		for linkBps, copies := range map[uint64]int{4800: 2, 32_000: len(others)} {
+			c.station.mu.Lock()
+			c.station.survey.rate = 4800
+			c.station.observed = Observation{RateBps: linkBps}
+			c.station.mu.Unlock()
+			frame := append([]byte{markFrame}, make([]byte, 280)...)
+			if got := c.SendRedundant(frame, others) - broadcasts; got != copies {
+				t.Errorf("with %d bit/s on the broadcast link: %d unicast copies, want %d", linkBps, got, copies)
+			}
+		}
+	})
+}
+
 func TestChecksFindTheMethodThatWorks(t *testing.T) {
 	for name, c := range map[string]struct {
 		drops filter
