@@ -7,16 +7,18 @@ import (
 
 func TestARecheckGoesToMissingNodesAtOnce(t *testing.T) {
 	for name, c := range map[string]struct {
+		size                         int
 		confirmed, pushWaits, atOnce bool
 	}{
-		"no neighbour hears this node":           {false, false, true},
-		"a search has queued the message again":  {false, true, true},
-		"neighbours may still answer a question": {true, false, false},
+		"no neighbour hears this node":           {flashSize, false, false, true},
+		"a search has queued the message again":  {flashSize, false, true, true},
+		"a long message is still being pushed":   {2 * expressSize, false, true, false},
+		"neighbours may still answer a question": {flashSize, true, false, false},
 	} {
 		w := settledUnit(t, 0, 1)
 		s := w.all[0]
 		w.deaf = func(int, int) bool { return true }
-		key := s.writeFlash(flashSize)
+		key := s.writeFlash(c.size)
 		w.run(time.Second)
 		for _, n := range s.near.all {
 			n.confirmed = c.confirmed

@@ -80,7 +80,7 @@ func TestOneOfTheVanishedNodesGetsAUnicastCopy(t *testing.T) {
 	})
 }
 
-func TestALowRateOfProbesDeniesNoNodeItsUnicastCopy(t *testing.T) {
+func TestUnicastCopiesFollowTheRateOfTheBroadcastLink(t *testing.T) {
 	withUnit(t, 0, func(t *testing.T, a *air) {
 		c := a.hosts[0].Channels()[0]
 		var others []identity.NodeID
@@ -88,14 +88,21 @@ func TestALowRateOfProbesDeniesNoNodeItsUnicastCopy(t *testing.T) {
 			others = append(others, o.id())
 		}
 		const broadcasts = 2
-		for linkBps, copies := range map[uint64]int{4800: 2, 32_000: len(others)} {
+		for name, rates := range map[string]struct {
+			probeBps, linkBps uint64
+			copies            int
+		}{
+			"the rates agree":                {4800, 4800, 2},
+			"probes show too little":         {4800, 32_000, len(others)},
+			"the link's rate is out of date": {1200, 1_000_000, 2},
+		} {
 			c.station.mu.Lock()
-			c.station.survey.rate = 4800
-			c.station.observed = Observation{RateBps: linkBps}
+			c.station.survey.rate = rates.probeBps
+			c.station.observed = Observation{RateBps: rates.linkBps}
 			c.station.mu.Unlock()
 			frame := append([]byte{markFrame}, make([]byte, 280)...)
-			if got := c.SendRedundant(frame, others) - broadcasts; got != copies {
-				t.Errorf("with %d bit/s on the broadcast link: %d unicast copies, want %d", linkBps, got, copies)
+			if got := c.SendRedundant(frame, others) - broadcasts; got != rates.copies {
+				t.Errorf("%s: %d unicast copies, want %d", name, got, rates.copies)
 			}
 		}
 	})
