@@ -29,9 +29,12 @@ type pacer struct {
 	rest     time.Duration // the other half
 	stalled  Time
 	feedback limit.Bucket
-	express  limit.Bucket // short messages that go ahead of all these
 	attempts limit.Bucket // to have urgent messages confirmed
 	turns    int          // frames of others that may still go before our last
+
+	// express is for short messages, which go ahead of all these. Each class pays for its own and for
+	// the more urgent ones, so that texts cannot use up what FLASH needs.
+	express [Mail + 1]limit.Bucket
 
 	sizes   [256]uint16   // of our last frames, by sequence number
 	times   [256]Time     // when they were sent

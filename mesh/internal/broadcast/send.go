@@ -74,8 +74,8 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if beacon > now && digestDue {
 		e.fillDigest(now, b)
 	}
-	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 {
-		e.chargeExpress(now, len(b.buf))
+	if data <= now {
+		e.chargeExpress(now, b)
 	}
 	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (data <= now || now >= e.pressed()) && (now >= e.probe || data <= now && e.seq%pairEvery == 0 && !e.speechMayBegin())
 	if e.Alerting() && e.timing().frame > slowFrame { // the radio may drop the second frame of a pair
@@ -120,14 +120,24 @@ func (e *Engine) sendAlone(now Time, j *job) (frame []byte, next Time) {
 		return nil, now + time.Millisecond
 	}
 	e.fillDigest(now, b)
-	e.chargeExpress(now, len(b.buf))
+	e.chargeExpress(now, b)
 	return e.finish(now, b, 0), now
 }
 
-func (e *Engine) chargeExpress(now Time, size int) {
-	if now >= e.pacer.express.Ready(e.expressCost(3*expressSize)) {
-		e.pacer.express.Charge(now, e.expressCost(size))
+// chargeExpress counts a frame if it holds messages. The urgent class does not pay for texts that ride along.
+func (e *Engine) chargeExpress(now Time, b *builder) {
+	urgent := b.payload[Urgent] > 0 && now >= e.expressReady(Urgent)
+	if urgent {
+		e.pacer.express[Urgent].Charge(now, e.expressCost(len(b.buf)-b.payload[Mail]))
 	}
+	if urgent || b.payload[Mail] > 0 && now >= e.expressReady(Mail) {
+		e.pacer.express[Mail].Charge(now, e.expressCost(len(b.buf)))
+	}
+}
+
+// expressReady is when a short message of a class may skip the pacing again.
+func (e *Engine) expressReady(class Class) Time {
+	return e.pacer.express[class].Ready(e.expressCost(3 * expressSize))
 }
 
 // secondOfPair returns a frame to follow the last at once, from which receivers measure
@@ -170,7 +180,7 @@ func (e *Engine) dataDue(now Time) Time {
 		ready[class] = e.pacer.ready(class, rivals, yield, 4+4*senders)
 	}
 	ready[File] = max(ready[File], e.floorGap())
-	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
+	at, room := never, e.pacer.leaves-e.timing().frame/2
 	backlogged := e.backlogged(now)
 	for _, j := range e.out.jobs {
 		if j.Queue > e.lastClass(now) {
@@ -179,7 +189,7 @@ func (e *Engine) dataDue(now Time) Time {
 		}
 		at = min(at, max(e.dueBesideLive(j), ready[j.Queue]))
 		if old := backlogged && j.asker != 0 && j.Queue > Urgent; j.express() && !old {
-			at = min(at, max(j.due, express))
+			at = min(at, max(j.due, room, e.expressReady(j.Queue)))
 		}
 	}
 	return at
