@@ -11,6 +11,8 @@ const (
 	maxPartial = 4 << 20 // bytes of bodies that are being collected
 	maxAsked   = 48      // items of a class that one holder is asked for at a time
 	maxTries   = 4       // unanswered requests, after which a holder is given up
+
+	firstUrgentTries = 2 // see want.tryAnotherHolder
 )
 
 // A want is an item that is known to be missing here.
@@ -28,6 +30,8 @@ type want struct {
 
 	ahead    bool          // its request goes before those of the neighbours
 	patience time.Duration // for which a request waits for a frame that is sent anyway
+
+	mayRotateHolder bool // see tryAnotherHolder
 
 	part   *decoder
 	source Name // of all its symbols; 0 if there were several
@@ -387,6 +391,20 @@ func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
 	a.count = min(a.count+1, 8)
 }
 
+// tryAnotherHolder puts the first holder of an urgent item last, once, if it does not answer. The
+// pauses double, so its remaining tries over a weak link would take most of the time.
+func (w *want) tryAnotherHolder(near *neighbours) {
+	if !w.mayRotateHolder || w.tries < firstUrgentTries || len(w.holders) < 2 {
+		return
+	}
+	if next := near.get(w.holders[1]); next == nil || !next.confirmed { // it would ignore the request
+		return
+	}
+	w.holders = append(w.holders[1:], w.holders[0])
+	w.tries = 0
+	w.mayRotateHolder = false
+}
+
 // review gives up holders that are gone or silent, and wants that are of no more use. A
 // bundle without a holder is left to reconciliation.
 func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool) {
@@ -394,6 +412,7 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 		if w.readyAt(near) > now {
 			continue
 		}
+		w.tryAnotherHolder(near)
 		for len(w.holders) > 0 && (w.tries >= maxTries || near.get(w.holder()) == nil) {
 			w.holders = w.holders[1:]
 			w.tries = 0
