@@ -280,6 +280,8 @@ func (e *Engine) pollConfirm(now Time) (frame []byte, next Time) {
 	if _, redundant := e.Redundant(); redundant {
 		flags = flagRedundant
 		e.chargeAttempt(now, len(b.buf), min(2+len(e.redundant.To), maxCopies))
+	} else if b.payload[Urgent] > 0 {
+		e.chargeAttempt(now, len(b.buf), 1)
 	}
 	return e.finish(now, b, flags), now
 }
@@ -319,9 +321,11 @@ func (e *Engine) fillAttempt(now Time, b *builder, f *followUp) {
 		for _, name := range awaited {
 			e.near.get(name).silence.doubted = true
 		}
-		if !e.fillRepetition(now, b, f) {
-			return
-		}
+	}
+	repeatsEarly := f.Size <= expressSize && e.repeatsUrgentFreely()
+	repeats := f.attempts >= questions || repeatsEarly
+	if repeats && !e.fillRepetition(now, b, f) {
+		return
 	}
 	question := record{kind: kindConfirm, key: f.Key}
 	for _, name := range awaited[:min(len(awaited), (b.limit-headerSize-recordOverhead-8)/4)] {

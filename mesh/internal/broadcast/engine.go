@@ -79,6 +79,8 @@ type inventory struct {
 	offers    offers
 	search    search
 	requested recent[struct{}] // by any neighbour on a packet radio
+
+	positionsDue Time // see takePositionTurn
 }
 
 // New returns an engine without items.
@@ -228,12 +230,12 @@ func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
 // answer, and is worth the airtime only if a person may be waiting for the item.
 func (e *Engine) copies(now Time, it Item, targets int) int {
 	class := it.Queue
-	loss, crowded := e.meter.lossPercent(), e.meter.queue > 3*e.timing().frame
+	loss, crowded := e.meter.lossPercent(), e.queuesAreLong()
 	if class == Urgent { // worth a copy on less evidence
-		loss = max(loss, e.meter.earlyLossPercent())
+		loss = e.meter.latestLossPercent()
 	}
 	switch {
-	case class <= Mail && loss >= 18 && !crowded:
+	case class <= Mail && loss >= heavyLoss && !crowded:
 		return 2
 	case class == Urgent && loss >= 5 && e.othersSending(now): // a repair would take many seconds
 		return 2
@@ -462,7 +464,7 @@ func (e *Engine) Stats(now Time) Stats {
 	}
 	for _, w := range e.in.wants {
 		switch {
-		case w.passive:
+		case w.passive, w.since > now:
 		case !slices.ContainsFunc(w.holders, func(h Name) bool { return e.near.get(h) != nil }): // it waits for a contact
 		case w.part != nil:
 			count(w.class, w.since, w.part.lacks()*symbolSize)

@@ -20,9 +20,9 @@ type want struct {
 	key     Key
 	class   Class
 	holders []Name // the first is asked; with none, a holder is sought
-	since   Time
-	ready   Time // earliest time of the next request
-	latest  Time // until when that may wait for a busy holder
+	since   Time   // from when it counts as backlog
+	ready   Time   // earliest time of the next request
+	latest  Time   // until when that may wait for a busy holder
 	tries   int
 	passive bool // collected from what is heard, and never asked for
 	prompt  bool // see prompt.go

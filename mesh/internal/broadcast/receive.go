@@ -157,7 +157,8 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		e.in.remove(key)
 		w = nil
 	}
-	if w == nil {
+	isNew := w == nil
+	if isNew {
 		if _, held := e.item(key); held || e.in.resting(now, key) || !e.host.Wants(key, class) {
 			return nil
 		}
@@ -177,6 +178,10 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 	w.heldBy(now, n.name)
 	if class == Live { // the next position may come sooner than the queue ends
 		w.ready = max(w.ready, e.queued)
+	}
+	if class == Live && isNew {
+		w.since = e.takePositionTurn(now)
+		w.ready = max(w.ready, w.since)
 	}
 	return w
 }
@@ -326,9 +331,14 @@ func (e *Engine) queueRequested(now Time, n *neighbour, it Item, q request, hear
 	if e.out.busy(now) != 0 { // more frames follow, and the next request shows what was lost
 		inFlight = 4 * rtt
 	}
+	queued := e.out.find(it.Key) != nil
 	e.out.request(now, it, n.name, q.missing, heard, inFlight)
-	if j := e.out.find(it.Key); j != nil && wait > 0 && it.Class.rides() {
+	switch j := e.out.find(it.Key); {
+	case j == nil:
+	case wait > 0 && it.Class.rides():
 		j.due = due
+	case it.Confirm && it.Queue == Urgent && !queued && e.repeatsUrgentFreely():
+		j.copies = 1
 	}
 }
 
