@@ -1,32 +1,42 @@
 package broadcast
 
-import "testing"
+import (
+	"slices"
+	"strings"
+	"testing"
+)
 
-func TestAnUrgentItemIsSoonAskedOfAnotherHolder(t *testing.T) {
+func TestWhomUnansweredRequestsGoTo(t *testing.T) {
 	for name, c := range map[string]struct {
-		class          Class
-		holders, tries int
-		confirmed      bool
+		class     Class
+		holders   int
+		confirmed bool // the second holder
+		asked     string
 	}{
-		"urgent":                             {Urgent, 2, firstUrgentTries, true},
-		"urgent, the other does not hear us": {Urgent, 2, maxTries, false},
-		"urgent, one holder":                 {Urgent, 1, maxTries, true},
-		"mail":                               {Mail, 2, maxTries, true},
+		"urgent":                             {Urgent, 2, true, "aabbbbaaaaaaaaaaaa"},
+		"urgent, three holders":              {Urgent, 3, true, "aabbbbccccaaaaaaaaaaaa"},
+		"urgent, the other does not hear us": {Urgent, 2, false, "aaaabbbbbbbbbbbb"},
+		"urgent, one holder":                 {Urgent, 1, true, "aaaaaaaaaaaa"},
+		"mail":                               {Mail, 2, true, "aaaabbbb"},
 	} {
 		w := settledUnit(t, 0, 1)
-		s := w.all[0]
+		s, timers := w.all[0], w.all[0].timing()
 		s.near.all[1].confirmed = c.confirmed
-		var missing *want
 		for _, n := range s.near.all[:c.holders] {
-			missing = s.want(w.now, n, 1, c.class)
+			s.want(w.now, n, 1, c.class)
 		}
-		first, tries := missing.holder(), 0
-		for ; missing.holder() == first && tries <= maxTries; tries++ {
-			missing.asked(missing.ready, s.timing())
+		var asked strings.Builder
+		for missing := s.in.find(1); missing != nil && asked.Len() < 100; missing = s.in.find(1) {
+			asked.WriteByte(byte('a' + slices.Index(s.near.all, s.near.get(missing.holder()))))
+			now := missing.ready
+			missing.asked(now, timers)
+			if pause := missing.ready - now; pause > 4*timers.rtt {
+				t.Errorf("%s: a pause of %v, with a round trip of %v", name, pause, timers.rtt)
+			}
 			s.in.review(missing.ready, &s.near, s.Wants)
 		}
-		if tries != c.tries {
-			t.Errorf("%s: the first holder was asked %d times, want %d", name, tries, c.tries)
+		if asked.String() != c.asked {
+			t.Errorf("%s: asked %s, want %s", name, &asked, c.asked)
 		}
 	}
 }

@@ -13,6 +13,10 @@ const (
 	maxTries   = 4       // unanswered requests, after which a holder is given up
 
 	firstUrgentTries = 2 // see want.tryAnotherHolder
+	// The last holder of an urgent item is asked more often, with pauses that stop growing. After that
+	// the item is left to reconciliation, which can take a minute on a busy channel.
+	lastUrgentTries    = 12
+	longestUrgentPause = 4 // round trips
 )
 
 // A want is an item that is known to be missing here.
@@ -31,7 +35,8 @@ type want struct {
 	ahead    bool          // its request goes before those of the neighbours
 	patience time.Duration // for which a request waits for a frame that is sent anyway
 
-	mayRotateHolder bool // see tryAnotherHolder
+	urgent  bool // of the urgent class, on an IP channel
+	rotated bool // see tryAnotherHolder
 
 	part   *decoder
 	source Name // of all its symbols; 0 if there were several
@@ -162,6 +167,9 @@ func (in *inbox) repairRequestBytes() (size int) {
 func (w *want) asked(now Time, t timing) {
 	w.named = w.named || w.part == nil
 	wait := t.rtt << max(w.tries-1, 0)
+	if w.urgent {
+		wait = min(wait, longestUrgentPause*t.rtt)
+	}
 	if w.class > Mail && !w.prompt {
 		wait *= 2
 	}
@@ -394,7 +402,7 @@ func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
 // tryAnotherHolder puts the first holder of an urgent item last, once, if it does not answer. The
 // pauses double, so its remaining tries over a weak link would take most of the time.
 func (w *want) tryAnotherHolder(near *neighbours) {
-	if !w.mayRotateHolder || w.tries < firstUrgentTries || len(w.holders) < 2 {
+	if !w.urgent || w.rotated || w.tries < firstUrgentTries || len(w.holders) < 2 {
 		return
 	}
 	if next := near.get(w.holders[1]); next == nil || !next.confirmed { // it would ignore the request
@@ -402,7 +410,15 @@ func (w *want) tryAnotherHolder(near *neighbours) {
 	}
 	w.holders = append(w.holders[1:], w.holders[0])
 	w.tries = 0
-	w.mayRotateHolder = false
+	w.rotated = true
+}
+
+// exhausted reports whether the first holder has left so many requests unanswered that it is given up.
+func (w *want) exhausted() bool {
+	if w.urgent && len(w.holders) == 1 {
+		return w.tries >= lastUrgentTries
+	}
+	return w.tries >= maxTries
 }
 
 // review gives up holders that are gone or silent, and wants that are of no more use. A
@@ -413,7 +429,7 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 			continue
 		}
 		w.tryAnotherHolder(near)
-		for len(w.holders) > 0 && (w.tries >= maxTries || near.get(w.holder()) == nil) {
+		for len(w.holders) > 0 && (w.exhausted() || near.get(w.holder()) == nil) {
 			w.holders = w.holders[1:]
 			w.tries = 0
 			w.begun = 0

@@ -167,7 +167,7 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 			return nil
 		}
 		w.passive = e.cfg.Packet != nil
-		w.mayRotateHolder = class == Urgent && e.cfg.Packet == nil
+		w.urgent = class == Urgent && e.cfg.Packet == nil
 		w.prompt = e.asksPromptly(now, class)
 		w.ahead = w.prompt && slices.ContainsFunc(e.freshMessages(now), urgentMessage.brought)
 		w.patience = e.requestWait(now, class)
