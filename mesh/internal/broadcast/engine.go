@@ -34,6 +34,7 @@ type Engine struct {
 
 	meter   meter
 	pacer   pacer
+	spacer  spacer
 	startup startup
 	near    neighbours
 	inventory

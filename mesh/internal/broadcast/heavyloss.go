@@ -22,9 +22,11 @@ func (m *meter) latestLossPercent() int { return max(m.lossPercent(), m.earlyLos
 // queuesAreLong reports whether losses are likely to come from overload, which repetitions would add to.
 func (e *Engine) queuesAreLong() bool { return e.meter.queue > 3*e.timing().frame }
 
-// repeatsUrgentFreely is false in a crowd, where some neighbour nearly always lacks an item.
+// repeatsUrgentFreely is false in a crowd, where some neighbour nearly always lacks an item, and
+// where more frames would collide with those of hidden nodes.
 func (e *Engine) repeatsUrgentFreely() bool {
-	return e.meter.latestLossPercent() >= heavyLoss && !e.queuesAreLong() && len(e.near.all) <= crowd
+	mayCollide := e.spacer.afterSilence > 0
+	return e.meter.latestLossPercent() >= heavyLoss && !e.queuesAreLong() && len(e.near.all) <= crowd && !mayCollide
 }
 
 // takePositionTurn returns when a position that is found missing now may be requested. To repair each

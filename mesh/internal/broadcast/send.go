@@ -29,6 +29,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 			return frame, now
 		}
 	}
+	e.planGaps(now)
 	frame, confirm := e.pollConfirm(now)
 	if frame != nil {
 		return frame, now
@@ -76,6 +77,9 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	}
 	if data <= now {
 		e.chargeExpress(now, b)
+	}
+	if now >= e.spacer.afterSilence {
+		e.spacer.routineTurn = now
 	}
 	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (data <= now || now >= e.pressed()) && (now >= e.probe || data <= now && e.seq%pairEvery == 0 && !e.speechMayBegin())
 	if e.Alerting() && e.timing().frame > slowFrame { // the radio may drop the second frame of a pair
@@ -144,6 +148,7 @@ func (e *Engine) expressReady(class Class) Time {
 // the rate. It is padding if a sample is overdue and nothing else waits.
 func (e *Engine) secondOfPair(now Time) []byte {
 	e.paired = false
+	e.spacer.clear()
 	b := newBuilder(e.frameSize())
 	if e.out.busy(now) != 0 {
 		e.fillData(now, b, true)
@@ -187,9 +192,10 @@ func (e *Engine) dataDue(now Time) Time {
 			at = min(at, e.handover)
 			continue
 		}
-		at = min(at, max(e.dueBesideLive(j), ready[j.Queue]))
+		gap := e.spacer.ready(j)
+		at = min(at, max(e.dueBesideLive(j), ready[j.Queue], gap))
 		if old := backlogged && j.asker != 0 && j.Queue > Urgent; j.express() && !old {
-			at = min(at, max(j.due, room, e.expressReady(j.Queue)))
+			at = min(at, max(j.due, room, e.expressReady(j.Queue), gap))
 		}
 	}
 	return at
@@ -249,12 +255,13 @@ func (e *Engine) feedbackDue() Time {
 	if len(e.near.all) == 0 {
 		return never
 	}
-	at := min(e.near.due, e.feedbackUpTo(Mail), max(e.feedbackUpTo(Kept), e.restrained()+e.backoff(e.timing())))
+	routine := max(e.feedbackUpTo(Kept), e.restrained()+e.backoff(e.timing()), e.spacer.afterSilence)
+	at := min(e.near.due, e.feedbackUpTo(Mail), routine)
 	for _, x := range e.echoes {
 		at = min(at, x.due)
 	}
 	at = max(at, min(e.feedbackUpTo(Urgent), e.handover))
-	return max(at, e.pacer.own, e.pacer.feedback.Ready(4*e.Window()))
+	return max(at, e.spacer.afterOwn, e.pacer.own, e.pacer.feedback.Ready(4*e.Window()))
 }
 
 // fillData adds content. Unless it is this node's turn, only small items ride along.
@@ -267,7 +274,8 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 		rider = Mail
 	}
 	for _, j := range e.out.order(now, now >= e.pacer.own) {
-		if j.ready > now || j.Queue > e.lastClass(now) || e.talk.pause.holds(now, j.Queue) || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
+		onlyRides := !turn || small || e.spacer.ready(j) > now
+		if j.ready > now || j.Queue > e.lastClass(now) || e.talk.pause.holds(now, j.Queue) || onlyRides && (j.Queue > rider || int(j.Size) > b.room()) {
 			continue
 		}
 		if hurried && j.Class.rides() && j.due > now {
@@ -411,6 +419,7 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 		e.meter.usedFor(now, TalkUse, air)
 	} else {
 		e.meter.used(now, size, b.payload)
+		e.spacer.ownEnded = e.pacer.leaves + e.pacer.rest
 	}
 	e.listReceipts(now)
 	e.nameRiders()

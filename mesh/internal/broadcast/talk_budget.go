@@ -218,6 +218,5 @@ func (e *Engine) floorGap() Time {
 	if !e.speechMayBegin() {
 		return 0
 	}
-	silent := max(e.pacer.leaves+e.pacer.rest, e.meter.arrived)
-	return min(silent+e.meter.air(speechBytes), e.pacer.last+lateAfter)
+	return min(e.silentSince()+e.meter.air(speechBytes), e.pacer.last+lateAfter)
 }

@@ -206,7 +206,7 @@ func (e *Engine) pollTalk(now Time) (frame []byte, next Time) {
 	switch at := max(e.talkDue(plan), e.pacer.leaves, t.frames.Ready(2*time.Second)); {
 	case at > now:
 		return nil, min(at, next)
-	case e.out.busy(now)&(1<<Urgent) != 0:
+	case e.urgentIsNext(now):
 		return nil, next
 	}
 	b := newBuilder(e.frameSize() - headBytes)

@@ -13,11 +13,12 @@ import (
 	"outrider/mesh/sim/air"
 )
 
-// A radio describes an emulated half-duplex channel, on which senders take turns.
+// A radio describes an emulated half-duplex channel, on which senders take turns unless it has collisions.
 type radio struct {
 	nodes, bps int
 	loss       float64
 	chain      bool
+	collisions bool
 	frame      int
 	keying     time.Duration
 	delay      time.Duration // of each frame, besides the usual 20 ms
@@ -124,7 +125,9 @@ func (w *world) inRange(a, b int) bool {
 func (w *world) newMedium() *halfduplex.Channel[queued] {
 	return halfduplex.New(halfduplex.Config[queued]{
 		Rand: w.rand, After: w.after, InRange: w.inRange, Receive: w.receive,
-		Conditions: func() halfduplex.Conditions { return halfduplex.Conditions{Radios: len(w.all), Loss: w.loss} },
+		Conditions: func() halfduplex.Conditions {
+			return halfduplex.Conditions{Radios: len(w.all), Loss: w.loss, Collisions: w.collisions}
+		},
 		Airtime: func(_ int, q queued) time.Duration {
 			return halfduplex.Airtime(len(q.frame)+testOverhead, w.bps, w.keying)
 		},
