@@ -43,7 +43,7 @@ func drawRadio(seed uint64) drawnRadio {
 		d.Trials = d.path.trials(seed, p.Nodes)
 	}
 	// Positions take up to a quarter. A message is sent up to three times, and a FLASH is answered by all.
-	d.TextEvery = max(25*time.Second, 50*d.path.airtime())
+	d.TextEvery = max(25*time.Second, 50*deliveryAirtime(d.path[0]))
 	d.FlashEvery = 2 * d.TextEvery
 	d.Idle, d.Work, d.Rest = 3*d.TextEvery, 6*d.TextEvery, 12*d.TextEvery
 	return d
