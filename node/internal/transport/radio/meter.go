@@ -80,6 +80,15 @@ func (t *train) add(p trainPart, at time.Time, heard int) {
 
 func median(v []uint64) uint64 { return slices.Sorted(slices.Values(v))[len(v)/2] }
 
+// harmonicMean of the rates of its pairs is the rate of a whole train.
+func harmonicMean(rates []uint64) uint64 {
+	var sum float64
+	for _, rate := range rates {
+		sum += 1 / float64(max(rate, 1))
+	}
+	return uint64(float64(len(rates)) / sum)
+}
+
 // A meter draws a verdict from trains. They start small and grow until their gaps are clear.
 type meter struct {
 	verdict verdict
@@ -95,6 +104,9 @@ type meter struct {
 // confirmed or changed. seconded says that a neighbour disagrees with it.
 func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	own, rate := median(t.own), median(t.shared)
+	if whole := harmonicMean(t.own); m.verdict == thin && own >= limit && whole < limit { // time slots deliver a train in bursts
+		own, rate = whole, whole
+	}
 	m.size = int(min(max(own/8/40, smallProbe), uint64(m.largest))) // gaps of 25 ms
 	says, certain := fast, t.size >= m.largest
 	if own < limit {

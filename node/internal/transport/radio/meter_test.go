@@ -53,3 +53,19 @@ func TestAThinVerdictEndsWhereLargeDatagramsAreDropped(t *testing.T) {
 		})
 	}
 }
+
+// If several datagrams fit a cycle, most of a train's gaps are zero.
+func TestTrainsInBurstsDoNotEndAThinVerdict(t *testing.T) {
+	for _, rate := range []uint64{64_000, 128_000, 256_000, 512_000} {
+		for percent := time.Duration(100); percent < 100*trainLength; percent += 25 {
+			cycle := airtime(maxFrame, rate) * percent / 100
+			m := meter{verdict: thin, size: maxFrame, largest: maxFrame}
+			for range maxRequests {
+				m.add(slottedTrain(m.size, rate, cycle), thin.limit(), true)
+				if m.verdict != thin {
+					t.Fatalf("%d bit/s in cycles of %v: the verdict is fast, at %d bit/s", rate, cycle, m.rate)
+				}
+			}
+		}
+	}
+}
