@@ -152,6 +152,9 @@ func (m *meter) sample(now Time, size int, gap time.Duration) {
 	copy(m.samples[1:], m.samples[:])
 	gap -= min(m.beyondRate(size), gap*3/4)
 	m.samples[0] = min(max(int64(size+m.overhead)*int64(time.Second)/int64(max(gap, 1)), minRate), maxRate)
+	if inBurst(size+m.overhead, gap, m.rate) {
+		m.samples[0] = min(m.samples[0], burstStep*m.rate)
+	}
 	if now-m.sampled > loadWindow {
 		m.fresh = 0
 	}

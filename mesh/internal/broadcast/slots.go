@@ -10,6 +10,9 @@ const (
 	burstRate   = 4 * thinRate
 	slotsMemory = 5 * time.Minute
 	minBursts   = 3 // a single one may be a frame that was held up on the way
+	// burstStep limits the sample of a burst to so many times the rate. Slots may not have been seen
+	// yet, and a sender that took the sample for true would fill its radio with a whole file.
+	burstStep = 2
 	// slotJitter is the delay that slots alone may add. A frame that has waited longer was queued.
 	slotJitter = 250 * time.Millisecond
 	// slotBytes is the amount of frames over which the gaps are averaged.
@@ -22,10 +25,14 @@ type slots struct {
 	until  Time // of the last one, plus slotsMemory
 }
 
+// inBurst reports whether the gap before a frame is too short for any thin channel, and the rate is that of one.
+func inBurst(bytes int, gap time.Duration, rate int64) bool {
+	return rate < thinRate && gap >= 0 && gap < time.Duration(bytes)*time.Second/burstRate
+}
+
 // note takes the gap before a frame of so many bytes, which its sender had spaced.
 func (s *slots) note(now Time, bytes int, gap time.Duration, rate int64) {
-	inBurst := gap >= 0 && gap < time.Duration(bytes)*time.Second/burstRate
-	if !inBurst || rate >= thinRate {
+	if !inBurst(bytes, gap, rate) {
 		return
 	}
 	if now >= s.until {

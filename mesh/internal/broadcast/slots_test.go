@@ -46,3 +46,21 @@ func TestASteepFallIsFollowedAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// On an idle channel only packet pairs give samples, and they do not show the slots.
+func TestPairsWithinOneSlotRaiseTheRateInSteps(t *testing.T) {
+	const rate, size, now = 9600, 600, Time(time.Minute)
+	m := newMeter(rate, 0, 1200)
+	for range 3 {
+		m.sample(now, size, 0)
+	}
+	if m.rate != burstStep*rate {
+		t.Errorf("after three bursts the rate is %d B/s, want %d", m.rate, burstStep*rate)
+	}
+	for range 15 { // the channel has in fact become fast
+		m.sample(now, size, 0)
+	}
+	if m.rate != maxRate {
+		t.Errorf("after 18 bursts the rate is %d B/s, want %d", m.rate, maxRate)
+	}
+}
