@@ -104,8 +104,9 @@ type meter struct {
 // confirmed or changed. seconded says that a neighbour disagrees with it.
 func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	own, rate := median(t.own), median(t.shared)
-	if whole := harmonicMean(t.own); m.verdict == thin && own >= limit && whole < limit { // time slots deliver a train in bursts
-		own, rate = whole, whole
+	wouldEndThin := m.verdict == thin && own >= limit && t.size >= m.largest
+	if whole := harmonicMean(t.own); wouldEndThin && whole < limit { // time slots deliver a train in bursts
+		own, rate = whole, harmonicMean(t.shared)
 	}
 	m.size = int(min(max(own/8/40, smallProbe), uint64(m.largest))) // gaps of 25 ms
 	says, certain := fast, t.size >= m.largest
