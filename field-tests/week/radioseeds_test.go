@@ -12,7 +12,8 @@ import (
 	"outrider/field-tests/exercise"
 )
 
-// A drawnRadio is a unit on one radio channel, with work that fits a third of its capacity.
+// A drawnRadio is a unit on one radio channel, with work that fits a third of its capacity. Repairs
+// on lossy routed radios take a half or more.
 type drawnRadio struct {
 	exercise.Plan
 	path radioPath // between the ends of the unit

@@ -172,3 +172,16 @@ func TestRoutineTrafficGetsATurnWithoutSilence(t *testing.T) {
 		}
 	}
 }
+
+func TestATextTakesNoLongMailPastAGap(t *testing.T) {
+	w, s := waitingInGap(t)
+	s.write(Mail, 3000)
+	text := s.write(Mail, 300)
+	frame, _ := s.Poll(w.now + s.timing().frame)
+	_, records, _ := parse(frame)
+	isText := func(r record) bool { return r.kind == kindWhole && r.key == text }
+	isLongMail := func(r record) bool { return r.kind == kindSymbols }
+	if !slices.ContainsFunc(records, isText) || slices.ContainsFunc(records, isLongMail) {
+		t.Errorf("the frame has %d bytes, want the text alone", len(frame))
+	}
+}

@@ -15,7 +15,7 @@ func TestWhomUnansweredRequestsGoTo(t *testing.T) {
 	}{
 		"urgent":                             {Urgent, 2, true, "aabbbbaaaaaaaaaaaa"},
 		"urgent, three holders":              {Urgent, 3, true, "aabbbbccccaaaaaaaaaaaa"},
-		"urgent, the other does not hear us": {Urgent, 2, false, "aaaabbbbbbbbbbbb"},
+		"urgent, the other does not hear us": {Urgent, 2, false, "aaaabbbb"},
 		"urgent, one holder":                 {Urgent, 1, true, "aaaaaaaaaaaa"},
 		"mail":                               {Mail, 2, true, "aaaabbbb"},
 	} {

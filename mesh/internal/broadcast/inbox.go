@@ -184,7 +184,7 @@ func (w *want) asked(now Time, t timing) {
 	}
 	w.ready = now + wait
 	w.latest = now + t.hold
-	w.tries = min(w.tries+1, 12)
+	w.tries = min(w.tries+1, max(12, lastUrgentTries))
 }
 
 // readyAt holds a request back while the holder is still sending.
@@ -414,8 +414,8 @@ func (w *want) tryAnotherHolder(near *neighbours) {
 }
 
 // exhausted reports whether the first holder has left so many requests unanswered that it is given up.
-func (w *want) exhausted() bool {
-	if w.urgent && len(w.holders) == 1 {
+func (w *want) exhausted(holder *neighbour) bool {
+	if w.urgent && len(w.holders) == 1 && holder.confirmed {
 		return w.tries >= lastUrgentTries
 	}
 	return w.tries >= maxTries
@@ -429,7 +429,7 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 			continue
 		}
 		w.tryAnotherHolder(near)
-		for len(w.holders) > 0 && (w.exhausted() || near.get(w.holder()) == nil) {
+		for len(w.holders) > 0 && (near.get(w.holder()) == nil || w.exhausted(near.get(w.holder()))) {
 			w.holders = w.holders[1:]
 			w.tries = 0
 			w.begun = 0
