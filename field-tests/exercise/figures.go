@@ -18,13 +18,17 @@ func FigureLine(name string, figures map[string]float64) string {
 
 // Figures returns the figures that every row of the exercise has, by their units.
 func (r Result) Figures() map[string]float64 {
-	return map[string]float64{
+	figures := map[string]float64{
 		"delivered-%": 100 * float64(r.Text.Arrived()) / float64(len(r.Text)),
 		"text-s":      r.Text.Percentile(95).Seconds(),
 		"flash-s":     r.Flash.Percentile(95).Seconds(),
 		"position-s":  r.PositionAge.Percentile(95).Seconds(),
 		"air-%":       r.AirPercent,
 	}
+	if photo := r.Photo.Percentile(100); photo > 0 && photo != Never {
+		figures["photo-s"] = photo.Seconds()
+	}
+	return figures
 }
 
 // Figures returns the figures of a whole turnover, by their units.
