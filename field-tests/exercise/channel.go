@@ -66,7 +66,7 @@ type Port struct {
 	addr    netip.Prefix
 	hears   []bool
 	inbox   chan datagram
-	arrives time.Time // the last frame: none overtakes another
+	arrives time.Time // the last datagram: none overtakes another
 
 	burst     []reception   // its frames that arrive at the end of its next slot
 	streams   []*Stream     // from this node, in turn
@@ -147,6 +147,13 @@ func (c *Channel) Counters() (air time.Duration, collisions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.medium.Used(), c.medium.Collisions()
+}
+
+// HasHeard reports whether any datagram has ever reached a node.
+func (c *Channel) HasHeard(node int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.ports[node].arrives.IsZero()
 }
 
 // Open returns a node's radio, without what it heard while the node was off.

@@ -72,6 +72,28 @@ func TestEachDirectionFadesByItself(t *testing.T) {
 	}
 }
 
+func TestStreamsOfHiddenNodesBackOffUntilBothArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const middle = 1
+		c := NewChannel(3, 1)
+		c.Tune(Radio{Bps: 4800, Keying: 300 * time.Millisecond, Collisions: true}, func(a, b int) bool { return a == middle || b == middle })
+		streams := []*Stream{c.Stream(0, middle, 1<<20, 5*time.Minute), c.Stream(2, middle, 1<<20, 5*time.Minute)}
+		for i, s := range streams {
+			if err := s.Write(t.Context(), make([]byte, 50+100*i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i, s := range streams {
+			if _, err := s.Read(t.Context()); err != nil {
+				t.Errorf("stream %d: %v", i, err)
+			}
+		}
+		if _, collisions := c.Counters(); collisions == 0 {
+			t.Error("the streams have not collided")
+		}
+	})
+}
+
 func TestAStreamRepairsLossesAndEndsOutOfRange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const frames, silence = 100, 6 * time.Second

@@ -14,6 +14,11 @@ import (
 const (
 	segmentPayload  = 1400
 	segmentOverhead = 110 // its headers, its encryption, and half of an acknowledgement
+
+	outageLosses    = 8 // in a row
+	collisionLosses = 2 // the same where frames collide
+	firstTimeout    = time.Second
+	maxTimeout      = time.Minute
 )
 
 // ErrStreamEnded is the error of a Stream that was closed, or whose peer fell silent.
@@ -23,8 +28,8 @@ var ErrStreamEnded = errors.New("exercise: the stream has ended")
 // in for one direction of a TCP connection, since sockets do not work in virtual time.
 //
 // Like TCP it fills most of the radio's queue, and repeats a lost segment after a round trip. Unlike
-// TCP it never takes loss for congestion, and its acknowledgements cost airtime but are never lost.
-// It is safe for concurrent use.
+// TCP it takes loss for congestion only where frames collide, and its acknowledgements cost airtime
+// but are never lost. It is safe for concurrent use.
 type Stream struct {
 	channel  *Channel
 	from, to *Port
@@ -40,6 +45,8 @@ type Stream struct {
 	unanswered  int       // segments in the radio or on the air, and lost ones until that is noticed
 	losses      int       // in a row
 	firstLoss   time.Time // of those
+	timeouts    int       // in a row
+	resumes     time.Time // after the last timeout
 	ended       bool
 }
 
@@ -141,11 +148,25 @@ func (s *Stream) end() {
 	s.changed.Notify()
 }
 
-// maySend is false during an outage, while one segment at a time tests the path.
+// inOutage reports whether so many segments in a row were lost that one at a time tests the path.
+func (s *Stream) inOutage() bool {
+	if s.channel.radio.Collisions {
+		return s.losses >= collisionLosses
+	}
+	return s.losses >= outageLosses
+}
+
 func (s *Stream) maySend() bool {
-	const outageLosses = 8
-	probing := s.losses >= outageLosses && s.unanswered > 0
-	return len(s.lost)+len(s.unsent) > 0 && !probing
+	waits := s.inOutage() && (s.unanswered > 0 || time.Now().Before(s.resumes))
+	return len(s.lost)+len(s.unsent) > 0 && !waits
+}
+
+// backOff waits as TCP does after a timeout. Hidden nodes that repeat at once would collide for ever.
+func (s *Stream) backOff() {
+	pause := min(firstTimeout<<min(s.timeouts, 10), maxTimeout)
+	s.timeouts++
+	s.resumes = time.Now().Add(pause)
+	s.channel.later(pause, s.from.fillQueue)
 }
 
 // fillQueue lets the node's streams send in turn. They leave a quarter of the radio's queue to datagrams.
@@ -194,6 +215,7 @@ func (g *segment) arrive(at time.Time) {
 	g.arrives = at
 	s.unanswered--
 	s.losses = 0
+	s.timeouts = 0
 	s.changed.Notify()
 }
 
@@ -209,6 +231,9 @@ func (g *segment) repeatIfLost() {
 	s.losses++
 	s.unanswered--
 	s.lost = append(s.lost, g)
+	if s.channel.radio.Collisions && s.inOutage() && s.unanswered == 0 {
+		s.backOff()
+	}
 	if time.Since(s.firstLoss) >= s.silence {
 		s.end()
 	}

@@ -149,7 +149,7 @@ func (m movingCompany) Part(from int) {
 }
 
 // A netFinder is a memFinder that gives the addresses on the channels. Like gossip, it stays off those
-// that the node has measured as thin.
+// that the node has measured as thin, and finds nobody on one where the node has never heard anything.
 type netFinder struct {
 	memFinder
 	company movingCompany
@@ -162,11 +162,12 @@ func (m movingCompany) finder(c gossip.Config) (reach.Finder, error) {
 
 // Members implements reach.Finder.
 func (f *netFinder) Members() (out []gossip.Neighbour) {
+	self := f.company.number(f.self)
 	for _, nb := range f.memFinder.Members() {
 		peer := f.company.number(nb.ID)
-		if channel := f.company.between(f.company.number(f.self), peer); channel != nil {
+		if channel := f.company.between(self, peer); channel != nil {
 			addr := channel.Prefix(peer).Addr()
-			if !f.config.Permit(addr, false) {
+			if !channel.HasHeard(self) || !f.config.Permit(addr, false) {
 				continue
 			}
 			nb.Addrs = []string{netip.AddrPortFrom(addr, uint16(f.config.MeshPort)).String()}
