@@ -149,7 +149,7 @@ func (m movingCompany) Part(from int) {
 }
 
 // A netFinder is a memFinder that gives the addresses on the channels. Like gossip, it stays off those
-// that the node has measured as thin, and finds nobody on one where the node has never heard anything.
+// that the node has measured as thin.
 type netFinder struct {
 	memFinder
 	company movingCompany
@@ -167,7 +167,7 @@ func (f *netFinder) Members() (out []gossip.Neighbour) {
 		peer := f.company.number(nb.ID)
 		if channel := f.company.between(self, peer); channel != nil {
 			addr := channel.Prefix(peer).Addr()
-			if !channel.HasHeard(self) || !f.config.Permit(addr, false) {
+			if !f.gossipsOn(channel, self) || !f.config.Permit(addr, false) {
 				continue
 			}
 			nb.Addrs = []string{netip.AddrPortFrom(addr, uint16(f.config.MeshPort)).String()}
@@ -175,6 +175,17 @@ func (f *netFinder) Members() (out []gossip.Neighbour) {
 		out = append(out, nb)
 	}
 	return out
+}
+
+// gossipsOn reports whether a node can have learnt who is on a channel. It must have heard something
+// there. Announcements pass no router, so on a routed channel it must also be free to ask its seed.
+func (f *netFinder) gossipsOn(channel *exercise.Channel, self int) bool {
+	n := f.company.nets[slices.Index(f.company.channels, channel)]
+	if place := slices.Index(n.Nodes, self); n.Addressing != exercise.Flat && place > 0 {
+		seed := channel.Prefix(n.Nodes[seedPlace(place, n.Range)]).Addr()
+		return channel.HasHeard(self) && f.config.Permit(seed, false)
+	}
+	return channel.HasHeard(self)
 }
 
 // Around implements reach.Finder.
