@@ -68,6 +68,7 @@ func (n *member) observeContacts() paths.State {
 	s := observe.Media(n.agent.Neighbours(), n.agent.Channels(), uplink.CoreNode)
 	s.Members = n.lanMembers()
 	s.PacketRadio = n.radios.Any()
+	s.JoiningBps = n.reach.JoiningRate()
 	if m := n.unit.Map(); m != nil {
 		s.Map = m
 	}

@@ -173,6 +173,10 @@ type Interface struct {
 	Saturated []netip.Addr
 }
 
+// JoiningRate returns the rate in bit/s of the slowest radio on which nodes are heard, but none is in
+// contact yet. It is 0 if there is none.
+func (r *Reach) JoiningRate() uint64 { return r.d.Near.radios.JoiningRate() }
+
 // Interfaces lists the interfaces that are measured.
 func (r *Reach) Interfaces() (out []Interface) {
 	for _, s := range r.d.Near.radios.Status() {

@@ -78,6 +78,8 @@ func TestPaths(t *testing.T) {
 		"alone with a radio":                 {state: State{Radios: []Radio{lora()}, PacketRadio: true}, readers: on(patrol), want: summary{packet: true, possible: true}},
 		"an absent reader with a radio":      {state: State{Links: lan}, readers: withRadio(patrol), want: summary{false, AssumedPacketBps, "", true, true}},
 		"an absent reader, and no radio":     {state: State{Links: lan}, readers: on(patrol), want: summary{}},
+		"an absent reader, nodes joining":    {state: State{Links: lan, JoiningBps: 2400}, readers: on(patrol), want: summary{rateBps: 2400}},
+		"beside nodes that are joining":      {state: State{Links: lan, JoiningBps: 2400}, readers: on(staff), want: fast},
 		"an absent reader, radio profile":    {cfg: Config{ProfileBps: 64_000}, readers: on(patrol), want: summary{rateBps: 64_000}},
 		"an IP radio before a packet one":    {state: State{Radios: []Radio{lora(patrol), ipRadio(patrol)}, PacketRadio: true}, readers: on(patrol), want: summary{known: true, rateBps: 9600, channel: "air"}},
 		"a slow link":                        {state: State{Links: []Link{{patrol, 20_000}}}, readers: on(patrol), want: summary{known: true, rateBps: 20_000}},

@@ -17,6 +17,8 @@ type State struct {
 	Core        bool // the node is connected to the core
 	PacketRadio bool // the node has one, working or not
 	Map         Map  // nil while no bridge is known
+	// JoiningBps is the rate of the slowest radio on which nodes are heard, but none is a neighbour yet.
+	JoiningBps uint64
 }
 
 // A Link is a connection to one neighbour.
@@ -76,7 +78,7 @@ type view struct {
 	lost map[identity.NodeID]bool // whose fast link ended lately
 
 	inUse      Channel // the thinnest channel that mail without a routing hint enters
-	slowestBps uint64  // of the ways
+	slowestBps uint64  // of the ways, and of State.JoiningBps
 	core       bool
 	overIP     bool // the core or a neighbour is in contact by other means than a packet radio
 	byPacket   bool // a neighbour is in contact by a packet radio alone
@@ -100,7 +102,7 @@ func newView(cfg Config, s State, lost map[identity.NodeID]bool) *view {
 		}
 	}
 	v.addMembers(s)
-	var slowest Path
+	slowest := Path{RateBps: s.JoiningBps}
 	for _, w := range v.ways {
 		slowest.crosses(w.rateBps)
 		v.inUse = thinner(v.inUse, w.channel)

@@ -3,6 +3,8 @@ package radio
 import (
 	"net/netip"
 	"time"
+
+	"outrider/node/internal/base/backoff"
 )
 
 // An offer is how a node proposes to use the path to one host. The path carries the routed
@@ -22,6 +24,9 @@ func (o offer) quiet() bool { return o == offerMember || o == offerStandby }
 // lostMisses is the number of unanswered requests in a row after which a host is not relied on.
 const lostMisses = 4
 
+// cutTrains is the number of trains of a single datagram from which chance losses are no explanation.
+const cutTrains = 4
+
 // longestContactSilence is a little more than a contact outlasts without a frame. A contact that lasts
 // longer is kept up from another address of the node.
 const longestContactSilence = 45 * time.Minute
@@ -39,6 +44,9 @@ type farHost struct {
 	asked  time.Time // its last request, which may be a recording
 	linked time.Time // when a link with it last began
 	named  bool      // a member has introduced it
+
+	greeted   time.Time // when it was last sent a train although it has had no answer of ours
+	greetings int       // such trains in a row
 
 	contact bool // its node is a neighbour of the broadcast link
 
@@ -122,6 +130,25 @@ func (h *farHost) tendency() verdict {
 // saturated reports whether the queues on the path have stayed full.
 func (h *farHost) saturated(now time.Time) bool { return h.late >= 2 && now.Sub(h.answered) < maxDoubt }
 
+// greetingPauses spaces the trains for a host that has heard none. Its requests come faster than a slow
+// radio sends the answers, and would fill that radio for a minute.
+var greetingPauses = backoff.Exponential{Min: longQueue, Max: recently}
+
+// takeGreeting reports whether a train may answer a request. first says that the host has had no answer yet.
+func (h *farHost) takeGreeting(first bool, now time.Time) bool {
+	if !first || now.Sub(h.greeted) > 2*recently {
+		h.greetings = 0
+	}
+	if now.Sub(h.greeted) < greetingPauses.After(h.greetings) {
+		return false
+	}
+	if first {
+		h.greeted = now
+		h.greetings++
+	}
+	return true
+}
+
 // ask plans a request, no sooner than a pause after the last one.
 func (h *farHost) ask(pause time.Duration, now time.Time) {
 	advance(&h.next, later(now, h.requested.Add(pause)))
@@ -137,8 +164,13 @@ func (h *farHost) recheck(now time.Time) {
 
 // add takes a train, and reports whether the measurement has ended. usual is the verdict on the
 // other paths of the interface, which one sample is enough to confirm.
-func (h *farHost) add(t *train, usual verdict) (done bool) {
+func (h *farHost) add(t *train, usual verdict, now time.Time) (done bool) {
 	h.trains++
+	neverSampled := h.verdict == unmeasured && h.leaning == unmeasured && len(t.own) == 0
+	if neverSampled && (h.saturated(now) || h.trains >= cutTrains) { // a slow radio that is full takes one datagram of each train
+		h.verdict, h.rate = thin, slowestRate
+		return true
+	}
 	if len(t.own) > 0 {
 		seconded := h.current() && h.theirs.Verdict == thin+fast-h.verdict
 		done = h.meter.add(t, h.verdict.limit(), seconded)

@@ -214,6 +214,8 @@ func (s *station) answerPath(from *peer, head header, to netip.AddrPort, body []
 	length, size, most := trainLength, min(int(r.Size), maxFrame-routedHeaderSize), (smallProbe-pingSize-noteHeadSize)/(from.addr.BitLen()/8)
 	if head.Flags&flagPing != 0 {
 		length, size, most = 1, 0, maxIntroduced
+	} else if !h.takeGreeting(note.To == 0, now) {
+		return
 	}
 	said := s.paths.statement(h, s.cfg.MeshPort)
 	padded := encode(trainPart{}, pathNote{said, s.introduce(h, from.key, min(most, maxIntroduced), now)}.encode())
@@ -316,6 +318,9 @@ func (s *station) hearPathAnswer(from *peer, head header, body []byte, at time.T
 }
 
 func (p *paths) hearAnswer(h *farHost, from *peer, r *pathRequest, now time.Time) {
+	if h.peer == nil && r.waited > answerHold && p.usual() == unmeasured { // the hold has ended too soon for this radio
+		p.hold = later(p.hold, now.Add(measureHold))
+	}
 	if h.peer != from {
 		h.peer, h.theirSeq = from, 0
 	}
@@ -370,7 +375,7 @@ func (p *paths) evaluate(now time.Time) {
 
 func (p *paths) addTrain(h *farHost, t *train, now time.Time) {
 	was := h.verdict
-	done := h.add(t, p.usual())
+	done := h.add(t, p.usual(), now)
 	if h.tendency() == fast && p.thin == 0 {
 		p.hold = time.Time{}
 	}

@@ -1,0 +1,66 @@
+package radio
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+)
+
+func joinsSlowly(h *host) bool { return h.JoiningRate() > 0 && h.JoiningRate() <= 9600 }
+func noneJoining(h *host) bool { return h.JoiningRate() == 0 }
+
+func (h *host) hasAnswerOf(ip netip.Addr) (answered bool) {
+	h.atHost(ip, func(_ *station, far *farHost) { answered = far.peer != nil })
+	return answered
+}
+
+// All nodes ask their seed together, faster than its radio can answer. A short queue then takes one
+// datagram of each train, and a deep one fills with trains.
+func TestTheSlowestRoutedRadiosStartWithoutLinks(t *testing.T) {
+	const nodes = 4
+	for _, c := range []struct {
+		rate          uint64
+		keying, queue time.Duration
+		within        time.Duration // all are members
+	}{
+		{2400, 100 * time.Millisecond, time.Second, 30 * time.Minute}, // the radio holds one datagram
+		{2400, 20 * time.Millisecond, 2 * time.Second, 4 * time.Minute},
+		{19_200, 300 * time.Millisecond, 30 * time.Second, 2 * time.Minute},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			a := routedAt(c.rate, 0)
+			a.keying, a.queueLimit = c.keying, c.queue
+			a.during(t, func(t *testing.T) {
+				seed := addrOf(0)
+				for range nodes {
+					a.add(behindRouter).SetKnown([]netip.Addr{seed})
+				}
+				time.Sleep(15 * time.Second)
+				a.await("a seed that has answered is not dialled", 0, func(h *host) bool { return !h.hasAnswerOf(seed) || !h.Path(seed).Open() })
+				a.await("a slow radio is reported", c.within/4, joinsSlowly)
+				a.keepContacts()
+				a.await("members", c.within, hasMembers(nodes-1))
+				a.await("contact ends the report", time.Minute, noneJoining)
+			})
+		})
+	}
+}
+
+func TestOnlyThinChannelsWithoutContactReportJoiningNodes(t *testing.T) {
+	slow := radioAt(4800, 0)
+	slow.during(t, func(*testing.T) {
+		slow.start(3)
+		slow.await("a slow radio is reported", 15*time.Second, joinsSlowly)
+		slow.connect()
+		slow.await("contact ends the report", 0, noneJoining)
+	})
+	lan := radioAt(100_000_000, 0)
+	lan.during(t, func(*testing.T) {
+		lan.start(3)
+		for range 100 {
+			lan.await("a LAN is not reported", 0, noneJoining)
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+}
