@@ -19,6 +19,7 @@ import (
 type resender struct {
 	history.Owner
 	hist          *history.History
+	people        *epochs.People
 	epochs        *epochs.Epochs
 	rooms         *rooms.Rooms
 	screens       *screens
@@ -142,6 +143,9 @@ func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history
 	age := time.Duration(rs.Elapsed()-r.Sealed.At) * time.Second
 	backoffElapsed := age >= repair.ResendPause.After(r.Repairs)
 	switch {
+	case f.Status == repair.NoKey && rs.outbox.inNewestLargeEpoch(r):
+		path := pathTo(rs.Cfg, len(r.Devices), rs.people.Others(r.To())...)
+		return f.recheck || backoffElapsed && age >= path.KeyPause(r.Repairs)
 	case f.Status.Unreadable(), f.Status == repair.Opened:
 		return f.recheck || backoffElapsed
 	case f.Status == repair.Absent:

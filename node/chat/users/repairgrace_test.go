@@ -19,6 +19,28 @@ func giveAllButKeys(from, to *node) {
 	giveOnly(from, to, func(id bundle.ID) bool { return !wraps[id] })
 }
 
+// Each new key takes minutes of the channel, and the reader reports it as missing before it can arrive.
+func TestKeysOfALargeRoomAreNotReplacedFasterThanTheyCross(t *testing.T) {
+	inSquad(t, 10, func(t *testing.T, q *squad) {
+		q.create(false, ten)
+		q.onChannel(1200)
+		q.inContact(9)
+		author, reader := q.one("A"), q.one("J")
+		q.among("ABCDEFGHI")
+		reader.node.drop(isWrap)
+		m := q.flash("A", "orders")
+		q.among("ABCDEFGHI")
+		for range 20 * 6 {
+			giveAllButKeys(author.node, reader.node)
+			give(reader.node, author.node)
+			q.rest(10 * time.Second)
+		}
+		if got := len(author.row(m.ID).Past); got < 1 || got > 2 {
+			t.Errorf("the message was encrypted again %d times in 20 minutes, want once or twice", got)
+		}
+	})
+}
+
 func TestAQueryThatOvertakesAKeyCausesNoNewKey(t *testing.T) {
 	for name, c := range map[string]struct {
 		outage     time.Duration // that the query waits for
