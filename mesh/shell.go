@@ -403,7 +403,7 @@ func (s *Shell) Status() (st Status) {
 }
 
 // KeyTime returns for how long, since the start, neighbours have been bringing bundles with conversation
-// keys. Each accounts for the time since the one before, up to 20 s.
+// keys. Each accounts for the time since the one before, up to a minute.
 func (s *Shell) KeyTime() (d time.Duration) {
 	s.look(func(m *Machine, _ Time) { d = m.env.Keys.Total })
 	return d

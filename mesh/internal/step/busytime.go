@@ -2,8 +2,8 @@ package step
 
 import "time"
 
-// maxBusyGap is the most time that one event accounts for.
-const maxBusyGap = 20 * time.Second
+// maxBusyGap is the most time that one event accounts for. One key takes that long over the slowest IP radios.
+const maxBusyGap = time.Minute
 
 // A BusyTime sums up the time during which events follow each other closely. The zero value has had none.
 type BusyTime struct {

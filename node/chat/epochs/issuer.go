@@ -23,9 +23,10 @@ const (
 	changePause = 10 * time.Second
 	// maxKeeperSteps is how often a keeper makes a key for the same members while nobody writes.
 	maxKeeperSteps = 2
-	// untilPathKnown is how long a node needs after its start to learn of the slow nets behind a
-	// bridge node. A login may be that start.
-	untilPathKnown = time.Minute
+	// untilPathKnown is how long a node may need after its start to learn of the slowest nets behind a
+	// bridge node. A login may be that start. It is longer than the turns of most members, since all
+	// who still wait then act together.
+	untilPathKnown = 3 * time.Minute
 )
 
 // An Issuer makes the keys of a user's rooms in the background, when it is this device's turn (see
@@ -207,7 +208,7 @@ func (is *Issuer) turnAt(n roomNeed, turn *roomTurn, unasked bool) time.Duration
 	if !turn.wanted && (!unasked || disputed) {
 		return chat.Never
 	}
-	wait, acts := is.epochs.rankWait(n, is.keyTime()-turn.keyTime)
+	wait, acts := is.epochs.rankWait(n, is.keyTime()-turn.keyTime, turn.wanted)
 	if !acts {
 		return chat.Never
 	}

@@ -63,10 +63,9 @@ func (ep *Epochs) assess(c identity.Conversation) (n roomNeed, ok bool) {
 	return n, true
 }
 
-// lacksTree reports whether a room that is large enough for a spare tree has fewer than two. On a
-// packet radio a spare would cost more airtime than it saves.
+// lacksTree reports whether a room that is large enough for a spare tree has fewer than two.
 func (n roomNeed) lacksTree() bool {
-	return len(n.members) >= spareFrom && !n.path.Radio && n.allTrees && len(n.soundTrees()) < 2
+	return len(n.members) >= spareFrom && n.path.AffordsSpare() && n.allTrees && len(n.soundTrees()) < 2
 }
 
 func (n roomNeed) soundTrees() []envelope.Tree { return soundTrees(n.trees, len(n.members)) }
@@ -106,7 +105,7 @@ func (ep *Epochs) awaitedKeepers(n roomNeed) int {
 // rankWait returns how long this device leaves a need to the members before it. It returns false
 // if this device is not to act: a spare tree must not be lost together with the other one. keyTime
 // is for how long keys have been arriving at the node since the need arose.
-func (ep *Epochs) rankWait(n roomNeed, keyTime time.Duration) (time.Duration, bool) {
+func (ep *Epochs) rankWait(n roomNeed, keyTime time.Duration, wanted bool) (time.Duration, bool) {
 	order := ep.ranked(n.in, n.members)
 	if n.Need == turns.Spare {
 		taken := keepersOf(n.soundTrees())
@@ -116,5 +115,5 @@ func (ep *Epochs) rankWait(n roomNeed, keyTime time.Duration) (time.Duration, bo
 	if rank < 0 {
 		return 0, false
 	}
-	return n.path.KeepersTurn(ep.awaitedKeepers(n)) + n.path.Wait(n.Need, rank) + n.path.Pause(n.Need, rank, keyTime), true
+	return n.path.KeepersTurn(ep.awaitedKeepers(n)) + n.path.Wait(n.Need, rank) + n.path.Pause(n.Need, rank, keyTime, wanted), true
 }

@@ -157,24 +157,31 @@ func TestPositionsAtPowerOnCauseOneKey(t *testing.T) {
 	})
 }
 
-func TestAPositionOnAFastPathWaitsOnlyInTheFirstMinute(t *testing.T) {
+// No key reaches another node here, so each member shows when its turn comes.
+func TestAPositionOnAFastPathWaitsForItsTurnOnlyAfterALogin(t *testing.T) {
 	onCommandNet(t, 12, func(t *testing.T, q *squad, all string) {
 		q.onChannel(0)
+		made := q.submits(func() { q.locate(all) })
+		for _, step := range []struct {
+			wait time.Duration
+			want float64
+		}{{20 * time.Second, 1}, {45 * time.Second, 4}, {50 * time.Second, 12}} {
+			made = append(made, q.submits(func() { q.rest(step.wait) })...)
+			if got := fullKeys(made, len(all)); got != step.want {
+				t.Errorf("%v keys were made after %v more, want %v", got, step.wait, step.want)
+			}
+		}
+	})
+	onCommandNet(t, 12, func(t *testing.T, q *squad, all string) {
+		q.onChannel(0)
+		q.inContact(0) // so no key is made ahead
+		q.rest(3 * time.Minute)
 		made := q.submits(func() {
 			q.locate(all)
-			q.rest(20 * time.Second)
+			q.rest(2 * time.Second)
 		})
-		if got := fullKeys(made, len(all)); got != 1 {
-			t.Errorf("%v keys were made in 20 s, want that of the first in rank", got)
-		}
-		q.rest(42 * time.Second)
-		for _, name := range strings.Split(all, "") {
-			locked(t, q.one(name).session(), func(s *Session) error {
-				if !s.parts.Epochs.Started(q.in) {
-					t.Errorf("%s has made no key", name)
-				}
-				return nil
-			})
+		if got := fullKeys(made, len(all)); got != 12 {
+			t.Errorf("%v keys were made three minutes after the login, want one by each member", got)
 		}
 	})
 }
@@ -194,7 +201,7 @@ func TestSubstitutesWaitWhileKeysArrive(t *testing.T) {
 			}), len(all))
 		}
 		q.rest(time.Minute)
-		if got := keysAmidOthers(time.Minute + 4*fullKey); got != 1 {
+		if got := keysAmidOthers(time.Minute + 12*fullKey); got != 1 {
 			t.Errorf("%v keys were made, want 1", got)
 		}
 		if keysAmidOthers(2*fullKey) == 0 {

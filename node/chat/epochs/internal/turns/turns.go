@@ -59,6 +59,8 @@ const (
 	Settling = 2 * time.Minute
 	// spareDelay keeps a spare tree off the air while a unit is set up, and just after a capture.
 	spareDelay = 30 * time.Minute
+	// spareFromBps is the lowest rate at which a room has a spare tree.
+	spareFromBps = 2400
 	// aheadTurn is the least turn while a key still serves. Members count a key's age from its
 	// arrival, so their turns begin minutes apart.
 	aheadTurn, aheadTurnByRadio = 30 * time.Minute, time.Hour
@@ -69,6 +71,8 @@ const (
 	maxPauseKeys = 4
 	// maxPause bounds that on a packet radio.
 	maxPause = time.Hour
+	// maxIdlePauseKeys replaces both for a key that has no deadline, and that nobody is waiting for.
+	maxIdlePauseKeys = 12
 
 	// minStandby is the least time that a key gets for spreading. A packet radio's duty cycle
 	// stretches it to hours.
@@ -110,6 +114,10 @@ func (p Path) choose(overIP, byRadio time.Duration) time.Duration {
 
 // Slow reports whether a full key takes so long that members must not all make their own.
 func (p Path) Slow() bool { return p.Radio || p.fullKey() >= slowFrom }
+
+// AffordsSpare reports whether a spare tree saves more airtime than it costs. On the slowest radios it
+// spreads for hours, and the substitutes would add theirs meanwhile.
+func (p Path) AffordsSpare() bool { return !p.Radio && (p.RateBps == 0 || p.RateBps >= spareFromBps) }
 
 // Standby returns how long a key that is made ahead needs to reach everybody.
 func (p Path) Standby() time.Duration {
@@ -161,12 +169,17 @@ func (p Path) Wait(n Need, rank int) time.Duration {
 }
 
 // Pause returns how much longer the members after the first wait, if keys have been arriving at their
-// node for some time. The awaited key may be among them, or share the channel with them.
-func (p Path) Pause(n Need, rank int, keyTime time.Duration) time.Duration {
-	if rank == 0 || n == Join {
+// node for some time. The awaited key may be among them, or share the channel with them. A spare tree
+// gives way to them at any rank. wanted says that this device has a message for the key.
+func (p Path) Pause(n Need, rank int, keyTime time.Duration, wanted bool) time.Duration {
+	keyTime = max(keyTime, 0)
+	switch {
+	case n == Spare, n == Full && rank > 0 && !wanted:
+		return min(keyTime, maxIdlePauseKeys*p.fullKey())
+	case n == Join, rank == 0:
 		return 0
 	}
-	return min(max(keyTime, 0), maxPauseKeys*p.fullKey(), maxPause)
+	return min(keyTime, maxPauseKeys*p.fullKey(), maxPause)
 }
 
 // Ranked returns the members in the order in which they act for a room. The order differs between

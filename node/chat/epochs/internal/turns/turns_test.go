@@ -15,7 +15,7 @@ func TestWaitsKeepTheirBoundsOnAnyPath(t *testing.T) {
 	for range 2000 {
 		p := Path{Devices: 2 + random.IntN(envelope.MaxMembers-2), RateBps: uint64(random.IntN(2)) * 300 << random.IntN(14), Radio: random.IntN(4) == 0}
 		rank := random.IntN(p.Devices)
-		if got, most := p.Wait(Renewal, rank)+p.Pause(Renewal, rank, 24*time.Hour)+Settling+p.Standby(), envelope.RefreshAge-envelope.RenewalAge; got > most {
+		if got, most := p.Wait(Renewal, rank)+p.Pause(Renewal, rank, 24*time.Hour, false)+Settling+p.Standby(), envelope.RefreshAge-envelope.RenewalAge; got > most {
 			t.Fatalf("%+v, rank %d: a renewal takes %v, want at most %v", p, rank, got, most)
 		}
 		keepers := 1 + random.IntN(2*(1+envelope.MaxHolders))
@@ -27,7 +27,7 @@ func TestWaitsKeepTheirBoundsOnAnyPath(t *testing.T) {
 			t.Fatalf("%+v: a writer waits %v, but the last of %d keepers sends after %v", p, wait, keepers, last)
 		}
 		for _, need := range []Need{Full, Removal, Join, Renewal} {
-			if got := p.Wait(need, 0) + p.Pause(need, 0, time.Hour); got != 0 {
+			if got := p.Wait(need, 0) + p.Pause(need, 0, time.Hour, false); got != 0 {
 				t.Fatalf("%+v, need %d: the first in rank waits %v, want 0", p, need, got)
 			}
 		}
@@ -62,5 +62,32 @@ func TestMembersWhoKnowDifferentPeopleAgreeOnTheOrder(t *testing.T) {
 	}
 	if slices.Equal(Ranked(room, all), Ranked(envelope.ConversationID{2}, all)) {
 		t.Error("two rooms have the same order")
+	}
+}
+
+func TestOnlyKeysThatNobodyWaitsForGiveWayForLong(t *testing.T) {
+	p := Path{Devices: 96, RateBps: 9600} // a full key takes 4 minutes
+	for _, c := range []struct {
+		need   Need
+		rank   int
+		wanted bool
+		want   time.Duration
+	}{
+		{Full, 1, true, 16 * time.Minute},
+		{Removal, 1, false, 16 * time.Minute},
+		{Full, 1, false, 48 * time.Minute},
+		{Spare, 0, false, 48 * time.Minute},
+	} {
+		if got := p.Pause(c.need, c.rank, 24*time.Hour, c.wanted); got != c.want {
+			t.Errorf("%+v: the pause is %v", c, got)
+		}
+	}
+}
+
+func TestTheSlowestRadiosGetNoSpareTree(t *testing.T) {
+	for p, want := range map[Path]bool{{}: true, {RateBps: 4800}: true, {RateBps: 1200}: false, {RateBps: 20_000, Radio: true}: false} {
+		if got := p.AffordsSpare(); got != want {
+			t.Errorf("%+v: AffordsSpare = %t, want %t", p, got, want)
+		}
 	}
 }
