@@ -269,7 +269,7 @@ func (u *Parts) buildRepairs(own history.Owner, ledger *paths.Ledger) {
 		notices: &notices{Owner: own, hist: u.Hist, recs: u.Recs, marks: u.Marks, notes: notes, ledger: ledger},
 		resender: &resender{
 			Owner: own, hist: u.Hist, epochs: u.Epochs, rooms: u.Rooms, screens: u.Screens, undelivered: u.Undelivered,
-			people: u.People, outbox: u.Outbox, progress: u.Progress, confirmations: u.Confirmations,
+			outbox: u.Outbox, progress: u.Progress, confirmations: u.Confirmations,
 		},
 	}
 }

@@ -86,6 +86,9 @@ func (qs *queries) findOverdue(ctx context.Context, pause pauseFunc) error {
 			qs.wasIsolated = true
 			timers.set(id, receiptTimer{check: chat.Never})
 		case timer.check > qs.Cfg.Clock.Elapsed():
+			if r.Urgent() { // the path may get faster
+				timer.check = min(timer.check, qs.Cfg.Clock.Elapsed()+pollInterval)
+			}
 			timers.set(id, timer)
 		default:
 			qs.noteOverdue(r)

@@ -19,7 +19,6 @@ import (
 type resender struct {
 	history.Owner
 	hist          *history.History
-	people        *epochs.People
 	epochs        *epochs.Epochs
 	rooms         *rooms.Rooms
 	screens       *screens
@@ -144,8 +143,9 @@ func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history
 	backoffElapsed := age >= repair.ResendPause.After(r.Repairs)
 	switch {
 	case f.Status == repair.NoKey && rs.outbox.inNewestLargeEpoch(r):
-		path := pathTo(rs.Cfg, len(r.Devices), rs.people.Others(r.To())...)
-		return f.recheck || backoffElapsed && age >= path.KeyPause(r.Repairs)
+		key, _ := rs.epochs.Ring.Info(r.Sealed.Epoch)
+		path := pathTo(rs.Cfg, len(key.Members), recipientOf(r, d))
+		return f.recheck || backoffElapsed && key.Age >= path.KeyPause(r.Repairs)
 	case f.Status.Unreadable(), f.Status == repair.Opened:
 		return f.recheck || backoffElapsed
 	case f.Status == repair.Absent:

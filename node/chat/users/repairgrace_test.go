@@ -28,15 +28,18 @@ func TestKeysOfALargeRoomAreNotReplacedFasterThanTheyCross(t *testing.T) {
 		author, reader := q.one("A"), q.one("J")
 		q.among("ABCDEFGHI")
 		reader.node.drop(isWrap)
-		m := q.flash("A", "orders")
-		q.among("ABCDEFGHI")
-		for range 20 * 6 {
+		before := q.epochsAt("A")
+		for i := range 20 * 6 {
+			if i%6 == 0 {
+				q.flash("A", "orders")
+				q.among("ABCDEFGHI")
+			}
 			giveAllButKeys(author.node, reader.node)
 			give(reader.node, author.node)
 			q.rest(10 * time.Second)
 		}
-		if got := len(author.row(m.ID).Past); got < 1 || got > 2 {
-			t.Errorf("the message was encrypted again %d times in 20 minutes, want once or twice", got)
+		if got := q.epochsAt("A") - before; got < 1 || got > 3 {
+			t.Errorf("%d keys were made in 20 minutes, want one to three", got)
 		}
 	})
 }

@@ -25,7 +25,7 @@ const (
 	minGrace  = 4 * time.Second
 	wrapBytes = 2000
 	// keyAirtimes allows for a key's frames and repair, and for other traffic.
-	keyAirtimes = 6
+	keyAirtimes = 3
 	// KeyGrace is how much longer it may wait while other mail is arriving.
 	KeyGrace = 20 * time.Second
 	// backlogBytes is what a slow path may have to carry after an outage before a key gets its turn.
@@ -78,11 +78,12 @@ func (p Path) Overdraft() time.Duration {
 // Grace returns how long a reader waits before it reports that it lacks a message.
 func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
 
-// KeyPause returns how long a message that was encrypted again so many times waits for the next time, if
-// each needs a new key for all senders. Keys that followed each other faster would never all arrive.
+// KeyPause returns how old a key for all senders must be before a repair replaces it. Until then its
+// wraps may be on their way, and keys that followed each other faster would never all arrive. It grows
+// with the earlier repairs of the message.
 func (p Path) KeyPause(repairs int) time.Duration {
 	first := keyAirtimes * p.Airtime(uint64(p.Senders)*wrapBytes)
-	return backoff.Exponential{Min: first, Max: ResendPause.Max}.After(repairs)
+	return backoff.Exponential{Min: first, Max: 4 * first}.After(repairs + 1)
 }
 
 // Backlog returns how much longer it waits for a query of some age. Whatever has held up the query
