@@ -24,6 +24,7 @@ func (r *Reach) followModes(ctx context.Context) error {
 	tick := time.NewTimer(sleep.Aligned(reviewInterval))
 	defer tick.Stop()
 	modes := modeWatch{}
+	var joining uint64
 	r.d.Near.changes.reported.Store(true)
 	for {
 		r.channels.follow(ctx, radios.Channels())
@@ -35,6 +36,10 @@ func (r *Reach) followModes(ctx context.Context) error {
 		if modes.opened(radios) {
 			r.gossip.Recheck()
 			r.dialer.wakeUp()
+		}
+		if rate := radios.JoiningRate(); rate != joining && r.m.Joining != nil {
+			joining = rate
+			r.m.Joining()
 		}
 		r.dialer.review(r.fits, func(addr string) bool { return r.d.Near.pathTo(addr).Open() })
 		r.live.connect(ctx, peers)

@@ -24,8 +24,8 @@ const (
 	// maxKeeperSteps is how often a keeper makes a key for the same members while nobody writes.
 	maxKeeperSteps = 2
 	// untilPathKnown is how long a node may need after its start to learn of the slowest nets behind a
-	// bridge node. A login may be that start. It is longer than the turns of most members, since all
-	// who still wait then act together.
+	// bridge node. A login may be that start. When it ends, all members who still wait make a key at
+	// once, so it exceeds the wait of ranks up to 62.
 	untilPathKnown = 3 * time.Minute
 )
 

@@ -24,8 +24,9 @@ func (o offer) quiet() bool { return o == offerMember || o == offerStandby }
 // lostMisses is the number of unanswered requests in a row after which a host is not relied on.
 const lostMisses = 4
 
-// cutTrains is the number of trains of a single datagram from which chance losses are no explanation.
-const cutTrains = 4
+// So many trains in a row of which one datagram arrives show a full radio rather than chance loss.
+// Fewer are enough on a saturated path.
+const cutTrains, lateCutTrains = 4, 2
 
 // longestContactSilence is a little more than a contact outlasts without a frame. A contact that lasts
 // longer is kept up from another address of the node.
@@ -45,8 +46,7 @@ type farHost struct {
 	linked time.Time // when a link with it last began
 	named  bool      // a member has introduced it
 
-	greeted   time.Time // when it was last sent a train although it has had no answer of ours
-	greetings int       // such trains in a row
+	firstAnswers firstAnswers
 
 	contact bool // its node is a neighbour of the broadcast link
 
@@ -61,6 +61,7 @@ type farHost struct {
 	requested time.Time // the last one
 	measuring bool      // requests ask for trains
 	trains    int       // in the measurement in progress
+	cut       int       // trains in a row of which one datagram has arrived
 	measured  time.Time // when the last one ended
 	misses    int       // requests since its last answer
 	carried   uint64    // bytes on its links since they last caused a measurement
@@ -130,23 +131,29 @@ func (h *farHost) tendency() verdict {
 // saturated reports whether the queues on the path have stayed full.
 func (h *farHost) saturated(now time.Time) bool { return h.late >= 2 && now.Sub(h.answered) < maxDoubt }
 
-// greetingPauses spaces the trains for a host that has heard none. Its requests come faster than a slow
+// firstAnswerPauses spaces the trains for a host that has heard none. Its requests come faster than a slow
 // radio sends the answers, and would fill that radio for a minute.
-var greetingPauses = backoff.Exponential{Min: longQueue, Max: recently}
+var firstAnswerPauses = backoff.Exponential{Min: longQueue, Max: recently}
 
-// takeGreeting reports whether a train may answer a request. first says that the host has had no answer yet.
-func (h *farHost) takeGreeting(first bool, now time.Time) bool {
-	if !first || now.Sub(h.greeted) > 2*recently {
-		h.greetings = 0
-	}
-	if now.Sub(h.greeted) < greetingPauses.After(h.greetings) {
-		return false
+// firstAnswers counts those trains.
+type firstAnswers struct {
+	count int
+	last  time.Time
+}
+
+func (f *firstAnswers) due(now time.Time) bool {
+	return now.Sub(f.last) >= firstAnswerPauses.After(f.count)
+}
+
+// sent notes a train. first says that its request came before any answer had arrived.
+func (f *firstAnswers) sent(first bool, now time.Time) {
+	if !first || now.Sub(f.last) > 2*recently {
+		f.count = 0
 	}
 	if first {
-		h.greeted = now
-		h.greetings++
+		f.count++
+		f.last = now
 	}
-	return true
 }
 
 // ask plans a request, no sooner than a pause after the last one.
@@ -162,12 +169,23 @@ func (h *farHost) recheck(now time.Time) {
 	}
 }
 
+// behindFullRadio reports whether a path has no verdict because a radio takes only one datagram of each train.
+func (h *farHost) behindFullRadio(now time.Time) bool {
+	if h.tendency() != unmeasured || h.theirs.Verdict == fast {
+		return false
+	}
+	return h.cut >= cutTrains || h.cut >= lateCutTrains && h.saturated(now)
+}
+
 // add takes a train, and reports whether the measurement has ended. usual is the verdict on the
 // other paths of the interface, which one sample is enough to confirm.
 func (h *farHost) add(t *train, usual verdict, now time.Time) (done bool) {
 	h.trains++
-	neverSampled := h.verdict == unmeasured && h.leaning == unmeasured && len(t.own) == 0
-	if neverSampled && (h.saturated(now) || h.trains >= cutTrains) { // a slow radio that is full takes one datagram of each train
+	h.cut++
+	if t.parts > 1 {
+		h.cut = 0
+	}
+	if h.behindFullRadio(now) {
 		h.verdict, h.rate = thin, slowestRate
 		return true
 	}

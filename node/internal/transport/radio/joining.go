@@ -26,16 +26,20 @@ func (r *Radios) JoiningRate() (slowest uint64) {
 func (s *station) joiningRate(now time.Time) uint64 {
 	heard := func(p *peer) bool { return s.remote(p) && p.current && now.Sub(p.heard) < joiningFor }
 	switch {
-	case len(s.neighbours) > 0 || s.peers.count(heard) == 0:
-		return 0
-	case !s.routed() && s.survey.verdict == fast:
-		return 0
-	case !s.routed():
+	case len(s.neighbours) > 0:
+	case s.routed():
+		if len(s.paths.list(func(h *farHost) bool { return h.joining(now) })) > 0 {
+			return max(s.paths.rate, slowestRate)
+		}
+	case s.survey.verdict != fast && s.peers.count(heard) > 0:
 		return s.presumedRate()
-	case s.paths.thin > 0:
-		return s.survey.rate
-	case len(s.paths.list(func(h *farHost) bool { return h.tendency() == unmeasured && h.late > 0 })) > 0:
-		return slowestRate
 	}
 	return 0
+}
+
+// joining reports whether the host answers over a path that seems thin, and may become a member.
+func (h *farHost) joining(now time.Time) bool {
+	seemsThin := h.verdict == thin || h.tendency() == unmeasured && h.late > 0
+	mayJoin := func(o offer) bool { return o == undecided || o == offerMember }
+	return seemsThin && h.current() && now.Sub(h.answered) < joiningFor && mayJoin(h.ours) && mayJoin(h.theirs.Offer)
 }

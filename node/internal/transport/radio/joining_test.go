@@ -36,8 +36,9 @@ func TestTheSlowestRoutedRadiosStartWithoutLinks(t *testing.T) {
 				for range nodes {
 					a.add(behindRouter).SetKnown([]netip.Addr{seed})
 				}
-				time.Sleep(15 * time.Second)
-				a.await("a seed that has answered is not dialled", 0, func(h *host) bool { return !h.hasAnswerOf(seed) || !h.Path(seed).Open() })
+				asker := a.hosts[nodes-1]
+				a.await("an answer", c.within/4, func(*host) bool { return asker.hasAnswerOf(seed) })
+				a.await("the seed is not dialled", time.Second, func(*host) bool { return !asker.Path(seed).Open() })
 				a.await("a slow radio is reported", c.within/4, joinsSlowly)
 				a.keepContacts()
 				a.await("members", c.within, hasMembers(nodes-1))
@@ -63,4 +64,42 @@ func TestOnlyThinChannelsWithoutContactReportJoiningNodes(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 	})
+}
+
+func TestOnlyHostsThatMayBecomeMembersAreJoining(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		change func(*farHost)
+		want   bool
+	}{
+		"thin":               {func(*farHost) {}, true},
+		"late answers":       {func(h *farHost) { h.verdict, h.late = unmeasured, 1 }, true},
+		"prompt answers":     {func(h *farHost) { h.verdict = unmeasured }, false},
+		"remembered, absent": {func(h *farHost) { h.peer = nil }, false},
+		"silent for long":    {func(h *farHost) { h.answered = now.Add(-joiningFor) }, false},
+		"older secret":       {func(h *farHost) { h.peer.current = false }, false},
+		"standby":            {func(h *farHost) { h.theirs.Offer = offerStandby }, false},
+	} {
+		h := &farHost{meter: meter{verdict: thin}, peer: &peer{current: true}, answered: now}
+		c.change(h)
+		if got := h.joining(now); got != c.want {
+			t.Errorf("%s: joining = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// The pairs of a busy sender give no sample either, but its trains are whole.
+func TestTrainsOfAStalledSenderGiveNoThinVerdict(t *testing.T) {
+	h := &farHost{meter: meter{size: smallProbe, largest: maxFrame}}
+	for range 2 * cutTrains {
+		now := time.Now()
+		tr := &train{size: smallProbe, asked: now}
+		for i := range uint8(trainLength) {
+			sent := time.Duration(i) * 5 * time.Millisecond
+			tr.add(trainPart{Index: i, Micros: uint32(sent.Microseconds())}, now.Add(sent), 0)
+		}
+		if h.add(tr, unmeasured, now) || len(tr.own) > 0 {
+			t.Fatalf("verdict %d from %d samples, want none", h.verdict, len(tr.own))
+		}
+	}
 }

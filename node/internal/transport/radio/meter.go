@@ -47,6 +47,7 @@ type train struct {
 	waited time.Duration // for its first datagram
 	ends   time.Time     // when the rest counts as lost; zero before the first pair
 
+	parts   int // that have arrived in order
 	last    trainPart
 	arrived time.Time
 	heard   int
@@ -73,6 +74,7 @@ func (t *train) add(p trainPart, at time.Time, heard int) {
 	if p.Index == trainLength-1 {
 		t.ends = at
 	}
+	t.parts++
 	t.last = p
 	t.arrived = at
 	t.heard = heard

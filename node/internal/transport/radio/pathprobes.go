@@ -212,9 +212,12 @@ func (s *station) answerPath(from *peer, head header, to netip.AddrPort, body []
 	}
 	s.reviewPaths(now)
 	length, size, most := trainLength, min(int(r.Size), maxFrame-routedHeaderSize), (smallProbe-pingSize-noteHeadSize)/(from.addr.BitLen()/8)
-	if head.Flags&flagPing != 0 {
+	ping := head.Flags&flagPing != 0
+	if ping {
 		length, size, most = 1, 0, maxIntroduced
-	} else if !h.takeGreeting(note.To == 0, now) {
+	}
+	first := !ping && note.To == 0
+	if first && !h.firstAnswers.due(now) {
 		return
 	}
 	said := s.paths.statement(h, s.cfg.MeshPort)
@@ -223,6 +226,7 @@ func (s *station) answerPath(from *peer, head header, to netip.AddrPort, body []
 	if !s.maySpend(time.Duration(length)*s.paths.airtime(h, emptySize+len(padded)), now) {
 		return
 	}
+	h.firstAnswers.sent(first, now)
 	if h.peer == from { // it asks again if the answer is lost
 		h.told = said
 	}
