@@ -28,6 +28,8 @@ const (
 	// A gap shorter than clearGap may be jitter or a busy processor.
 	clearGap = 12 * time.Millisecond
 	wideGap  = 70 * time.Millisecond
+	// longestCycle is how long a radio with time slots may take from one burst of a train to the next.
+	longestCycle = 300 * time.Millisecond
 )
 
 // airtime is how long a datagram occupies a channel.
@@ -69,7 +71,7 @@ func (t *train) add(p trainPart, at time.Time, heard int) {
 			t.own = append(t.own, rate)
 			t.shared = append(t.shared, rateOf(max(bytes, heard-t.heard), gap))
 		}
-		t.ends = at.Add(2*gap*time.Duration(trainLength-1-p.Index) + 100*time.Millisecond)
+		t.ends = at.Add(2*gap*time.Duration(trainLength-1-p.Index) + longestCycle)
 	}
 	if p.Index == trainLength-1 {
 		t.ends = at
@@ -106,8 +108,8 @@ type meter struct {
 // confirmed or changed. seconded says that a neighbour disagrees with it.
 func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	own, rate := median(t.own), median(t.shared)
-	wouldEndThin := m.verdict == thin && own >= limit && t.size >= m.largest
-	if whole := harmonicMean(t.own); wouldEndThin && whole < limit { // time slots deliver a train in bursts
+	wouldTurnFast := m.verdict != fast && own >= limit && t.size >= m.largest
+	if whole := harmonicMean(t.own); wouldTurnFast && whole < limit { // time slots deliver a train in bursts
 		own, rate = whole, harmonicMean(t.shared)
 	}
 	m.size = int(min(max(own/8/40, smallProbe), uint64(m.largest))) // gaps of 25 ms

@@ -55,17 +55,30 @@ func TestAThinVerdictEndsWhereLargeDatagramsAreDropped(t *testing.T) {
 }
 
 // If several datagrams fit a cycle, most of a train's gaps are zero.
-func TestTrainsInBurstsDoNotEndAThinVerdict(t *testing.T) {
-	for _, rate := range []uint64{64_000, 128_000, 256_000, 512_000} {
-		for percent := time.Duration(100); percent < 100*trainLength; percent += 25 {
-			cycle := airtime(maxFrame, rate) * percent / 100
-			m := meter{verdict: thin, size: maxFrame, largest: maxFrame}
-			for range maxRequests {
-				m.add(slottedTrain(m.size, rate, cycle), thin.limit(), true)
-				if m.verdict != thin {
-					t.Fatalf("%d bit/s in cycles of %v: the verdict is fast, at %d bit/s", rate, cycle, m.rate)
+func TestTrainsInBurstsGiveNoFastVerdict(t *testing.T) {
+	for _, before := range []verdict{unmeasured, thin} {
+		for _, rate := range []uint64{64_000, 128_000, 256_000, 512_000} {
+			for percent := time.Duration(100); percent < 100*trainLength; percent += 25 {
+				cycle := airtime(maxFrame, rate) * percent / 100
+				m := meter{verdict: before, size: maxFrame, largest: maxFrame}
+				for range maxRequests {
+					m.add(slottedTrain(m.size, rate, cycle), before.limit(), true)
+					if m.verdict == fast {
+						t.Fatalf("%d bit/s in cycles of %v: verdict %d turns fast, at %d bit/s", rate, cycle, before, m.rate)
+					}
 				}
 			}
 		}
+	}
+}
+
+func TestATrainWaitsForItsNextBurst(t *testing.T) {
+	const cycle = 240 * time.Millisecond // six slots of 40 ms
+	first := time.Unix(0, 0)
+	tr := &train{size: maxFrame, asked: first}
+	tr.add(trainPart{Index: 0}, first, 0)
+	tr.add(trainPart{Index: 1}, first, 0)
+	if due(tr.ends, first.Add(cycle)) {
+		t.Errorf("the train ends %v after its first burst, want more than %v", tr.ends.Sub(first), cycle)
 	}
 }
