@@ -63,6 +63,9 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	}
 	measurable := n.confirmed && h.flags&flagRedundant == 0 // its other copies may have filled the gap
 	if measurable && 4*size >= e.frameSize() && showsRate {
+		if h.busy == 0 {
+			gap = m.idleGap(size, gap)
+		}
 		m.sample(now, size, gap)
 		period := e.probePeriod()
 		if m.differs(m.samples[0], 100) {
@@ -210,7 +213,11 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	path := e.pacer.timeEcho(now, r.seq, e.timing().frame)
 	e.pacer.echoed(e.pacer.sentUntil(e.seq, after, now-path)) // later frames cannot have been echoed even without a queue
 	e.talk.waited(now, time.Duration(r.size)*time.Millisecond)
-	if r.rate == 0 && r.size == 0 || !n.echoes.Allow(now, 10*time.Second, 3) {
+	budget := &n.echoes
+	if r.size == 0 { // a rate that is too high causes a queue, whose report must still count
+		budget = &n.rates
+	}
+	if r.rate == 0 && r.size == 0 || !budget.Allow(now, 10*time.Second, 3) {
 		return
 	}
 	if r.rate != 0 && (r.size > 0 || unpackRate(r.rate) > e.meter.rate || e.meter.differs(e.near.rate(), 25)) { // a lower rate shows as a queue, or to most neighbours

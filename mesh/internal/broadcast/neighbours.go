@@ -52,7 +52,7 @@ type neighbour struct {
 	asked    Time           // its last request or comparison
 	echoed   Time           // until when it needs no further echo
 
-	repair, compares, echoes, purges limit.Bucket // what it can make us do
+	repair, compares, echoes, rates, purges limit.Bucket // what it can make us do
 }
 
 // A listing is what a neighbour has last said about a node that it hears.

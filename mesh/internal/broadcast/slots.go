@@ -30,6 +30,15 @@ func inBurst(bytes int, gap time.Duration, rate int64) bool {
 	return rate < thinRate && gap >= 0 && gap < time.Duration(bytes)*time.Second/burstRate
 }
 
+// idleGap corrects the gap before a frame whose sender has no more to send. Only a backlog shows the slots,
+// so without one a burst counts as the present rate, or the initial one if that is higher.
+func (m *meter) idleGap(size int, gap time.Duration) time.Duration {
+	if !inBurst(size+m.overhead, gap, m.rate) {
+		return gap
+	}
+	return m.beyondRate(size) + time.Duration(size+m.overhead)*time.Second/time.Duration(max(m.rate, m.initial))
+}
+
 // note takes the gap before a frame of so many bytes, which its sender had spaced.
 func (s *slots) note(now Time, bytes int, gap time.Duration, rate int64) {
 	if !inBurst(bytes, gap, rate) {

@@ -47,7 +47,21 @@ func TestASteepFallIsFollowedAtOnce(t *testing.T) {
 	}
 }
 
-// On an idle channel only packet pairs give samples, and they do not show the slots.
+// On an idle channel only packet pairs give samples. Some are split by the end of a slot.
+func TestIdlePairsKeepTheRateOfTheProbes(t *testing.T) {
+	const rate, size, now, cycle = 9600, 600, Time(time.Minute), 160 * time.Millisecond
+	m := newMeter(rate, 0, 1200)
+	for _, gap := range []time.Duration{0, cycle, 0} {
+		for range 10 {
+			m.sample(now, size, m.idleGap(size, gap))
+		}
+		if fell := m.differs(rate, 5); fell != (gap > 0) || m.rate > rate {
+			t.Errorf("after gaps of %v the rate is %d B/s, from %d", gap, m.rate, rate)
+		}
+	}
+}
+
+// The first pairs of a backlog come before the slots are seen.
 func TestPairsWithinOneSlotRaiseTheRateInSteps(t *testing.T) {
 	const rate, size, now = 9600, 600, Time(time.Minute)
 	m := newMeter(rate, 0, 1200)
