@@ -37,8 +37,9 @@ func TestTheSlowestRoutedRadiosStartWithoutLinks(t *testing.T) {
 					a.add(behindRouter).SetKnown([]netip.Addr{seed})
 				}
 				asker := a.hosts[nodes-1]
+				asker.Met(seed) // a dial of the first second
 				a.await("an answer", c.within/4, func(*host) bool { return asker.hasAnswerOf(seed) })
-				a.await("the seed is not dialled", time.Second, func(*host) bool { return !asker.Path(seed).Open() })
+				a.await("the link to the seed waits", time.Second, func(*host) bool { return !asker.Path(seed).Open() })
 				a.await("a slow radio is reported", c.within/4, joinsSlowly)
 				a.keepContacts()
 				a.await("members", c.within, hasMembers(nodes-1))

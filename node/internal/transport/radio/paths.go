@@ -39,6 +39,7 @@ type paths struct {
 
 	hosts   map[netip.Addr]*farHost
 	hold    time.Time // until when hosts without a verdict wait
+	hasty   time.Time // links that began until then do not end that wait: a slow radio has answered late
 	opened  int       // how often a host has become open to links
 	rate    uint64    // the highest among the thin paths; 0 if there is none
 	thin    int       // hosts with that verdict
@@ -201,7 +202,7 @@ func (p *paths) modeOf(h *farHost, lonely bool, now time.Time) Mode {
 	switch {
 	case h.tendency() == fast || h.theirs.Verdict == fast:
 		return Links
-	case h.verdict == unmeasured && h.linked.IsZero() && now.Before(p.holdOf(h, now)):
+	case h.verdict == unmeasured && !h.linked.After(p.hasty) && now.Before(p.holdOf(h, now)):
 		return Measuring
 	case h.verdict == unmeasured:
 		return Links
