@@ -143,9 +143,7 @@ func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history
 	backoffElapsed := age >= repair.ResendPause.After(r.Repairs)
 	switch {
 	case f.Status == repair.NoKey && rs.outbox.inNewestLargeEpoch(r):
-		key, _ := rs.epochs.Ring.Info(r.Sealed.Epoch)
-		path := pathTo(rs.Cfg, len(key.Members), recipientOf(r, d))
-		return f.recheck || backoffElapsed && key.Age >= path.KeyPause(r.Repairs)
+		return f.recheck || backoffElapsed && !rs.keyUnderWay(r, d)
 	case f.Status.Unreadable(), f.Status == repair.Opened:
 		return f.recheck || backoffElapsed
 	case f.Status == repair.Absent:
@@ -157,6 +155,16 @@ func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history
 		return wasComplete || gone
 	}
 	return false
+}
+
+// keyUnderWay reports whether the wraps that lead to r's epoch are too young to have reached device d.
+func (rs *resender) keyUnderWay(r *history.Record, d history.DeviceRecord) bool {
+	lineage := rs.epochs.Ring.Lineage(r.Sealed.Epoch)
+	if len(lineage) == 0 {
+		return false
+	}
+	key, _ := rs.epochs.Ring.Info(lineage[len(lineage)-1]) // the later ones are small steps
+	return key.Age < pathTo(rs.Cfg, len(key.Members), recipientOf(r, d)).KeyPause(r.Repairs)
 }
 
 // vanished reports whether the mesh no longer has a bundle of r. A sole reader's purge does not
