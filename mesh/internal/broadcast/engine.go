@@ -92,6 +92,9 @@ func New(now Time, c Config) *Engine {
 		talk: newTalker(), calls: callMeter{since: -never},
 	}
 	e.meter.probed = c.ProbeAirtime
+	if c.ProbeAirtime > 0 {
+		e.meter.probedRate = e.meter.rate
+	}
 	e.meter.estimateEmpty()
 	if c.Packet != nil {
 		e.meter.known = c.Packet.Airtime

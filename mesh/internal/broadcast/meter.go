@@ -23,14 +23,14 @@ type meter struct {
 	known    func(size int) time.Duration // the airtime, if the modem tells it
 	window   time.Duration                // over which the load is taken
 	copies   int                          // that the medium sends of each frame; 0 if it broadcasts
-	initial  int64                        // the rate at the start, from the probes
 	rate     int64
 	samples  [7]int64 // the latest first
 	fresh    int      // samples since the last long pause
 	sampled  Time
 	arrived  Time // the last frame, of any sender
 
-	slots slots
+	slots      slots
+	probedRate int64 // at the start; 0 if it was only assumed
 
 	empty  time.Duration // airtime of a frame without content; 0 if it is not known
 	probed time.Duration // what probes suggest for it; see Config.ProbeAirtime
@@ -76,7 +76,6 @@ const (
 func newMeter(rate int64, overhead, largest int) meter {
 	m := meter{overhead: overhead, largest: largest, window: loadWindow, loss: lossUnit / 10, speechLoss: lossUnit / 10}
 	m.adopt(rate)
-	m.initial = m.rate
 	return m
 }
 

@@ -31,12 +31,13 @@ func inBurst(bytes int, gap time.Duration, rate int64) bool {
 }
 
 // idleGap corrects the gap before a frame whose sender has no more to send. Only a backlog shows the slots,
-// so without one a burst counts as the present rate, or the initial one if that is higher.
+// so without one a burst raises the rate no further than to that of the probes, if there were any.
 func (m *meter) idleGap(size int, gap time.Duration) time.Duration {
-	if !inBurst(size+m.overhead, gap, m.rate) {
+	if m.probedRate == 0 || !inBurst(size+m.overhead, gap, m.rate) {
 		return gap
 	}
-	return m.beyondRate(size) + time.Duration(size+m.overhead)*time.Second/time.Duration(max(m.rate, m.initial))
+	rate := min(max(m.rate, m.probedRate), burstStep*m.rate)
+	return m.beyondRate(size) + time.Duration(size+m.overhead)*time.Second/time.Duration(rate)
 }
 
 // note takes the gap before a frame of so many bytes, which its sender had spaced.

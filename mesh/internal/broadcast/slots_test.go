@@ -51,6 +51,10 @@ func TestASteepFallIsFollowedAtOnce(t *testing.T) {
 func TestIdlePairsKeepTheRateOfTheProbes(t *testing.T) {
 	const rate, size, now, cycle = 9600, 600, Time(time.Minute), 160 * time.Millisecond
 	m := newMeter(rate, 0, 1200)
+	if got := m.idleGap(size, 0); got != 0 {
+		t.Errorf("without probes a burst counts as a gap of %v, want 0", got)
+	}
+	m.probedRate = rate
 	for _, gap := range []time.Duration{0, cycle, 0} {
 		for range 10 {
 			m.sample(now, size, m.idleGap(size, gap))
