@@ -99,7 +99,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	links.Lanes = lanes
 	n.reach, err = reach.New(links, reach.Member{
 		Store: n.store, Now: n.clock.Shown, ErasureTime: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: n.peerName, Tell: n.hub.Link, Vouched: n.roster.HeardOfNode,
-		Mail: n.agent, Broadcast: n.agent, Trust: n.neighbours(), Demands: calls.Demands(n.bus), Joining: n.paths.Refresh,
+		Mail: n.agent, Broadcast: n.agent, Trust: n.neighbours(), Demands: calls.Demands(n.bus), JoiningChanged: n.paths.Refresh,
 	})
 	if err != nil {
 		return err

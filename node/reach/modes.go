@@ -37,9 +37,9 @@ func (r *Reach) followModes(ctx context.Context) error {
 			r.gossip.Recheck()
 			r.dialer.wakeUp()
 		}
-		if rate := radios.JoiningRate(); rate != joining && r.m.Joining != nil {
+		if rate := radios.JoiningRate(); rate != joining && r.m.JoiningChanged != nil {
 			joining = rate
-			r.m.Joining()
+			r.m.JoiningChanged()
 		}
 		r.dialer.review(r.fits, func(addr string) bool { return r.d.Near.pathTo(addr).Open() })
 		r.live.connect(ctx, peers)

@@ -132,7 +132,8 @@ type Member struct {
 	Broadcast Broadcaster
 	Trust     Trust
 	Demands   func(onDemand func(cla.Info) bool) []cascade.Demand
-	Joining   func() // is called when JoiningRate has changed; may be nil
+	// JoiningChanged is called when JoiningRate has changed. It may be nil.
+	JoiningChanged func()
 }
 
 // A Reach finds an enrolled node's neighbours, keeps links to them and reports on those links.

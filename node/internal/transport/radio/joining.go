@@ -11,8 +11,8 @@ import (
 // joiningFor is how long after its last probe a node is expected to come into contact.
 const joiningFor = 3 * time.Minute
 
-// JoiningRate returns the rate in bit/s of the slowest thin channel on which other nodes are heard, but
-// none is a neighbour yet. It is 0 if there is none.
+// JoiningRate returns the rate in bit/s of the slowest thin subnet or routed path on which other nodes are
+// heard, but none is a neighbour yet. It is 0 if there is none.
 func (r *Radios) JoiningRate() (slowest uint64) {
 	now := time.Now()
 	r.each(func(s *station) {

@@ -37,9 +37,12 @@ func TestTheSlowestRoutedRadiosStartWithoutLinks(t *testing.T) {
 					a.add(behindRouter).SetKnown([]netip.Addr{seed})
 				}
 				asker := a.hosts[nodes-1]
-				asker.Met(seed) // a dial of the first second
+				deaf := addrOf(nodes) // answers no probes, as an earlier release
+				asker.Met(seed)       // both were dialled in the first second
+				asker.Met(deaf)
 				a.await("an answer", c.within/4, func(*host) bool { return asker.hasAnswerOf(seed) })
 				a.await("the link to the seed waits", time.Second, func(*host) bool { return !asker.Path(seed).Open() })
+				a.await("the other link stays", 0, func(*host) bool { return asker.Path(deaf).Open() })
 				a.await("a slow radio is reported", c.within/4, joinsSlowly)
 				a.keepContacts()
 				a.await("members", c.within, hasMembers(nodes-1))

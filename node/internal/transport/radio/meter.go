@@ -138,6 +138,9 @@ func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 		}
 	}
 	if says != m.verdict && (!certain || len(m.streak) < needed) {
+		if m.verdict == unmeasured { // time slots may deliver a smaller train at once, which would end the streak
+			m.size = min(max(m.size, t.size), m.largest)
+		}
 		return false
 	}
 	m.verdict = says

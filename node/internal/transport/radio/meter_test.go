@@ -55,7 +55,7 @@ func TestAThinVerdictEndsWhereLargeDatagramsAreDropped(t *testing.T) {
 }
 
 // If several datagrams fit a cycle, most of a train's gaps are zero.
-func TestTrainsInBurstsGiveNoFastVerdict(t *testing.T) {
+func TestTrainsInBurstsGiveAThinVerdict(t *testing.T) {
 	for _, before := range []verdict{unmeasured, thin} {
 		for _, rate := range []uint64{64_000, 128_000, 256_000, 512_000} {
 			for percent := time.Duration(100); percent < 100*trainLength; percent += 25 {
@@ -66,6 +66,9 @@ func TestTrainsInBurstsGiveNoFastVerdict(t *testing.T) {
 					if m.verdict == fast {
 						t.Fatalf("%d bit/s in cycles of %v: verdict %d turns fast, at %d bit/s", rate, cycle, before, m.rate)
 					}
+				}
+				if m.verdict != thin {
+					t.Errorf("%d bit/s in cycles of %v: no verdict after %d trains", rate, cycle, maxRequests)
 				}
 			}
 		}

@@ -324,7 +324,7 @@ func (s *station) hearPathAnswer(from *peer, head header, body []byte, at time.T
 func (p *paths) hearAnswer(h *farHost, from *peer, r *pathRequest, now time.Time) {
 	if h.peer == nil && r.waited > answerHold && p.usual() == unmeasured { // the hold has ended too soon for this radio
 		p.hold = later(p.hold, now.Add(measureHold))
-		p.hasty = p.hold
+		p.linksYieldUntil = p.hold
 	}
 	if h.peer != from {
 		h.peer, h.theirSeq = from, 0

@@ -39,11 +39,14 @@ type paths struct {
 
 	hosts   map[netip.Addr]*farHost
 	hold    time.Time // until when hosts without a verdict wait
-	hasty   time.Time // links that began until then do not end that wait: a slow radio has answered late
 	opened  int       // how often a host has become open to links
 	rate    uint64    // the highest among the thin paths; 0 if there is none
 	thin    int       // hosts with that verdict
 	anyFast bool
+
+	// linksYieldUntil is the end of the hold after a late first answer. A link that began before it does
+	// not end the wait for a host that answers probes.
+	linksYieldUntil time.Time
 
 	schedule schedule
 }
@@ -199,10 +202,11 @@ func (p *paths) makeOffers(all []*farHost, contacts map[ShortID]bool, now time.T
 }
 
 func (p *paths) modeOf(h *farHost, lonely bool, now time.Time) Mode {
+	linkYields := h.peer != nil && h.linked.Before(p.linksYieldUntil)
 	switch {
 	case h.tendency() == fast || h.theirs.Verdict == fast:
 		return Links
-	case h.verdict == unmeasured && !h.linked.After(p.hasty) && now.Before(p.holdOf(h, now)):
+	case h.verdict == unmeasured && (h.linked.IsZero() || linkYields) && now.Before(p.holdOf(h, now)):
 		return Measuring
 	case h.verdict == unmeasured:
 		return Links
