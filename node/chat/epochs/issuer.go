@@ -23,10 +23,6 @@ const (
 	changePause = 10 * time.Second
 	// maxKeeperSteps is how often a keeper makes a key for the same members while nobody writes.
 	maxKeeperSteps = 2
-	// untilPathKnown is how long a node may need after its start to learn of the slowest nets behind a
-	// bridge node. A login may be that start. When it ends, all members who still wait make a key at
-	// once, so it exceeds the wait of ranks up to 62.
-	untilPathKnown = 3 * time.Minute
 )
 
 // An Issuer makes the keys of a user's rooms in the background, when it is this device's turn (see
@@ -261,7 +257,7 @@ func (is *Issuer) Awaits(r *history.Record) bool {
 	// All TAK clients send a position right after power-on, when the path may only seem fast.
 	pathMayBeSlow := r.Live() && r.Prec < bundle.Immediate && n.Need != turns.Join
 	if pathMayBeSlow && !n.path.Slow() {
-		until = min(until, is.login+untilPathKnown)
+		until = min(until, is.login+n.path.UntilKnown())
 	}
 	if !n.Blocks() || !n.path.Slow() && !pathMayBeSlow || now >= until {
 		return false

@@ -60,7 +60,7 @@ func TestATAKPositionIsOneMessageForAll(t *testing.T) {
 	for _, all := range []string{"ABC", "ABCDEFGHIJ"} {
 		inSquad(t, len(all), func(t *testing.T, q *squad) {
 			others := all[1:]
-			q.meetFor(time.Second) // all hear of those who joined after them
+			q.meetFor(3 * time.Minute) // all hear of those who joined after them, and positions no longer wait for a turn
 			q.broadcast("A", 1, q.ids(others))
 			q.settle()
 			starts, messages := q.kinds(func() {

@@ -86,6 +86,7 @@ type Path struct {
 	Devices int
 	RateBps uint64 // of the slowest radio on the way; 0 if none is known
 	Radio   bool   // a packet radio may be on the way
+	Missing bool   // some of the devices are out of contact
 }
 
 func (p Path) airtime(bytes int) time.Duration {
@@ -114,6 +115,16 @@ func (p Path) choose(overIP, byRadio time.Duration) time.Duration {
 
 // Slow reports whether a full key takes so long that members must not all make their own.
 func (p Path) Slow() bool { return p.Radio || p.fullKey() >= slowFrom }
+
+// UntilKnown returns how long after its start a node may not know of a slow net on the way. All members
+// who are still waiting then make a key at once. The slowest nets take minutes to bring their nodes into
+// contact, so with missing devices it exceeds the wait of ranks up to 62.
+func (p Path) UntilKnown() time.Duration {
+	if p.Missing {
+		return 3 * time.Minute
+	}
+	return time.Minute
+}
 
 // AffordsSpare reports whether a spare tree saves more airtime than it costs. On the slowest radios it
 // spreads for hours, and the substitutes would add theirs meanwhile.

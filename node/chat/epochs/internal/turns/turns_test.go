@@ -91,3 +91,14 @@ func TestTheSlowestRadiosGetNoSpareTree(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersKeepTheirTurnsWhileSomeAreMissing(t *testing.T) {
+	p := Path{Devices: 63, Missing: true}
+	if last := p.Wait(Full, p.Devices-1); last >= p.UntilKnown() {
+		t.Errorf("the last turn comes after %v, but all act after %v", last, p.UntilKnown())
+	}
+	p.Missing = false
+	if got, want := p.UntilKnown(), time.Minute; got != want {
+		t.Errorf("with all in contact a position waits %v, want %v", got, want)
+	}
+}
