@@ -65,7 +65,7 @@ func TestOnlyThinChannelsWithoutContactReportJoiningNodes(t *testing.T) {
 		lan.start(3)
 		for range 100 {
 			lan.await("a LAN is not reported", 0, noneJoining)
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // samples the first ten seconds, in virtual time
 		}
 	})
 }
