@@ -68,4 +68,19 @@ func TestARestartPublishesNothingAgain(t *testing.T) {
 			t.Error("another sealing of a stored object counts as news")
 		}
 	}
+
+	list, err := identity.SignKinds(m.root.ID(), keys.Device, device.Prekeys[0], content.Understood)
+	check(err)
+	node, err := identity.SignNodeClaim(m.root.ID(), keys.Device, device.Prekeys[0], h.ID())
+	check(err)
+	for revocations, want := range []int{0, 0, 0, 1} {
+		secret, err := identity.NewNetworkSecret(m.roster.Secrets()[0].Generation + 1)
+		check(err)
+		m.roster.AddSecret(secret)
+		submitted = 0
+		check(p.PublishPrekeys(t.Context(), device.ID, []prekey.Publication{{Prekey: device.Prekeys[0], Kinds: list, Node: &node}}))
+		if submitted != want {
+			t.Errorf("after %d new network secrets, %d prekeys were submitted, want %d", revocations+1, submitted, want)
+		}
+	}
 }

@@ -199,6 +199,28 @@ func TestSecretsOfARemovedAdmin(t *testing.T) {
 	}
 }
 
+func TestAPrekeyUnderARemovedAdminsSecretIsPublishedAgain(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	b, _ := n.appoint("bo", identity.RoleAdmin)
+	cy, r := n.person("cy"), n.roster()
+	r.AddGeneration(n.generation(2, 'a', 0))
+	prekey := n.prekey(cy.device, 9)
+	n.accept(r, append(n.objects(cy, "cy"), alone(b.aCert), prekey)...)
+	first := ok2(t)(r.Seal(prekey))
+	r.AddGeneration(b.generation(3, 'b', 0))
+	again := ok2(t)(r.Seal(prekey))
+	if r.Has(again) || !r.HasWithin(again, 1) {
+		t.Errorf("one secret later: Has = %t, HasWithin = %t; want false and true", r.Has(again), r.HasWithin(again, 1))
+	}
+	n.accept(r, n.removal(r, r.Estate(n.aCert)))
+	if !r.Has(first) {
+		t.Fatal("the removal has dropped the prekey")
+	}
+	if r.HasWithin(again, 1) {
+		t.Error("the prekey still counts after the removal of its secret's admin")
+	}
+}
+
 // Who has heard one admin and not the other hands the later secret to nobody.
 func TestSecretWaitsForAnotherAdminsRevocation(t *testing.T) {
 	n := newNetwork(t, "eagle")

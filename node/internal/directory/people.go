@@ -102,6 +102,11 @@ func (p People) NodeName(id identity.NodeID) string {
 	return id.Short()
 }
 
+// prekeysBehind is how many new network secrets a published prekey outlasts. To publish it again after
+// each would add about 3 kB for every device to the airtime of a revocation. Nodes keep 16 secrets, and
+// the rest are left for the time in which its user is logged out.
+const prekeysBehind = 3
+
 // PublishPrekeys brings those of a device's prekey bundles into the mesh that it lacks. The
 // newest goes first, so that the agent refuses one that it supersedes before that takes airtime.
 func (p People) PublishPrekeys(ctx context.Context, device identity.DeviceID, prekeys []prekey.Publication) error {
@@ -110,7 +115,7 @@ func (p People) PublishPrekeys(ctx context.Context, device identity.DeviceID, pr
 	}
 	for _, k := range slices.Backward(prekeys) {
 		payload, err := p.Seal(roster.Prekey(k.Prekey, k.Notes()...))
-		if err == nil && !p.Has(payload) {
+		if err == nil && !p.HasWithin(payload, prekeysBehind) {
 			err = p.Submit(ctx, payload, false)
 		}
 		if err != nil {
