@@ -6,6 +6,7 @@
 package handbook
 
 import (
+	"bufio"
 	"embed"
 	"regexp"
 	"slices"
@@ -56,6 +57,26 @@ func Pages() []Page {
 		pages = append(pages, read(link[2], link[2]+".md"))
 	}
 	return pages
+}
+
+// Titles is Pages without the texts. It reads only the first line of each, since every command lists them for its help.
+func Titles() []Page {
+	var pages []Page
+	for _, link := range pageLink.FindAllStringSubmatch(Contents().text, -1) {
+		pages = append(pages, Page{Topic: link[2], Title: readTitle(link[2] + ".md")})
+	}
+	return pages
+}
+
+func readTitle(file string) string {
+	f, err := files.Open(file)
+	if err != nil {
+		panic("handbook: " + err.Error()) // embedded at build time
+	}
+	defer f.Close()
+	const usualTitle = 64
+	line, _ := bufio.NewReaderSize(f, usualTitle).ReadString('\n') // an embedded file can only end
+	return strings.TrimPrefix(strings.TrimSuffix(line, "\n"), "# ")
 }
 
 func read(topic, file string) Page {

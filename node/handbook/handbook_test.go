@@ -36,6 +36,16 @@ func TestPages(t *testing.T) {
 	}
 }
 
+func TestTitlesAreThoseOfThePages(t *testing.T) {
+	want := Pages()
+	for i := range want {
+		want[i].text = ""
+	}
+	if got := Titles(); !reflect.DeepEqual(got, want) {
+		t.Errorf("titles = %v, want %v", got, want)
+	}
+}
+
 func TestReleasedTopicsAreFound(t *testing.T) {
 	for topic := range strings.FieldsSeq(`members inviting admins adminpage phones passwords messages files transfers
 		writing chats groups drawers photos joining calls cameras talk atak objects enrolment feeds missions position

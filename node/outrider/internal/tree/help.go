@@ -104,7 +104,7 @@ func helpCmd(a *cli.App, root *cobra.Command) *cobra.Command {
 }
 
 func topicNames() (names []string) {
-	for _, p := range handbook.Pages() {
+	for _, p := range handbook.Titles() {
 		names = append(names, p.Topic)
 	}
 	return names
@@ -113,7 +113,7 @@ func topicNames() (names []string) {
 // topicList is the handbook's table of contents.
 func topicList() string {
 	var b strings.Builder
-	for _, p := range handbook.Pages() {
+	for _, p := range handbook.Titles() {
 		fmt.Fprintf(&b, "  %-15s %s\n", p.Topic, p.Title)
 	}
 	return strings.TrimRight(b.String(), "\n")
