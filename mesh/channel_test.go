@@ -207,3 +207,24 @@ func TestChannelGetsLargeMailFromFarAlongLinks(t *testing.T) {
 		e.crosses(&radioNode{testNode: author}, reader, 1, 9000)
 	})
 }
+
+func TestKeyTimeRunsWhileALongBundleArrives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEther(t)
+		e.bps, e.loss = 600, 0
+		e.patience = 20 * time.Minute
+		author, reader := e.start(1), e.start(2)
+		e.crosses(author, reader, 1, 100)
+		if got := reader.KeyTime(); got != 0 {
+			t.Fatalf("KeyTime = %v after a short message, want 0", got)
+		}
+		long, _ := makeBundle(t, tagOf(9), 2, 3500, bundle.Priority)
+		submit(t, author.testNode, long)
+		e.soon("a part counts", func() bool { return reader.KeyTime() > 0 })
+		first := reader.KeyTime()
+		e.soon("a later part counts", func() bool { return reader.KeyTime() > first })
+		if reader.store.Holds(long.ID()) {
+			t.Error("the bundle is complete already")
+		}
+	})
+}

@@ -403,11 +403,15 @@ func (s *Shell) Status() (st Status) {
 }
 
 // KeyTime returns for how long, since the start, neighbours have been bringing bundles with conversation
-// keys. Each accounts for the time since the one before, up to a minute.
+// keys, or on a channel parts of bundles of that size. Each accounts for the time since the one before,
+// up to a minute.
 func (s *Shell) KeyTime() (d time.Duration) {
 	s.look(func(m *Machine, _ Time) { d = m.env.Keys.Total })
 	return d
 }
+
+// noteKeyPart counts such a part. Under heavy loss, many minutes can pass before a key is complete.
+func (s *Shell) noteKeyPart() { s.look(func(m *Machine, now Time) { m.env.Keys.Note(now) }) }
 
 // Elapsed returns the time this node has lived through. It waits until the
 // store is restored, and is zero when the agent ends before.

@@ -31,9 +31,13 @@ type channelDriver struct {
 	started           bool // the engine has its items
 	refetch           time.Duration
 	covered           time.Duration // when the packet radio last looked at the faster paths
+	notedKey          time.Duration // when Shell.noteKeyPart was last called
 	tx, rx, malformed uint64
 	err               error
 }
+
+// keyNotePause spaces a driver's calls of Shell.noteKeyPart.
+const keyNotePause = 10 * time.Second
 
 // A fanoutMedium is a Medium that may send a copy of each frame to each neighbour.
 type fanoutMedium interface {
@@ -171,6 +175,10 @@ func (d *channelDriver) deliver(now time.Duration, payloads []frameauth.Payload)
 		d.engine.Forget(name)
 	}
 	d.host.replaced = nil
+	if d.engine.KeyPartHeard() >= d.notedKey+keyNotePause {
+		d.notedKey = now
+		d.host.shell.noteKeyPart()
+	}
 }
 
 func (d *channelDriver) cover() {

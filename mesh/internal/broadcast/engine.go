@@ -57,6 +57,7 @@ type Engine struct {
 	queued   Time // until when the radios are believed to hold a standing queue
 	handover Time // see Handover
 	rekeyed  Time // when a secret last passed to or from a neighbour on a packet radio
+	keyPart  Time // see KeyPartHeard
 	relieved Time // when feedback about all classes last had room
 	paired   bool // the next frame follows at once
 	echoes   []echo

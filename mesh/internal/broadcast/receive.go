@@ -186,7 +186,16 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 	return w
 }
 
+// smallestKey is a little less than the size of a bundle with one device's copy of a conversation key.
+const smallestKey = 1400
+
+// KeyPartHeard returns when a part of a message was last heard that is long enough to be a key, or 0.
+func (e *Engine) KeyPartHeard() Time { return e.keyPart }
+
 func (e *Engine) onContent(now Time, n *neighbour, r *record) {
+	if r.kind == kindSymbols && r.class <= Mail && r.size >= smallestKey {
+		e.keyPart = now
+	}
 	if j := e.out.find(r.key); j != nil && r.kind == kindSymbols && e.hurries(j) {
 		e.shareSymbols(now, n, j, r)
 	} else {

@@ -47,6 +47,7 @@ type roomTurn struct {
 	need    turns.Need
 	since   time.Duration     // when the need arose
 	keyTime time.Duration     // Config.KeyTime when the turns began
+	path    turns.Path        // by which the turns are timed
 	wanted  bool              // the user has written since
 	members [sha256.Size]byte // roomNeed.digest
 	changed time.Duration     // when the members last changed
@@ -115,6 +116,7 @@ func (is *Issuer) review(ctx context.Context, c identity.Conversation, standing 
 	// On a packet radio a key can take an hour of airtime, so it is made only for a writer.
 	unasked := !n.path.Radio && (active || standing && !Few(len(n.members)))
 	turn := is.note(n)
+	n.path = turn.path
 	now := is.Cfg.Clock.Elapsed()
 	is.keeps = is.keeps || slices.Contains(keepersOf(n.trees), ep.self())
 	// Each of the nodes that are cut off, as under radio silence, would make a key of its own. Their
@@ -170,8 +172,15 @@ func (is *Issuer) note(n roomNeed) *roomTurn {
 			turn.keyTime = is.keyTime() // the turns begin after this change
 		}
 	}
-	if n.Need != turn.need {
+	path, beginAgain := n.path, n.Need != turn.need
+	switch {
+	case beginAgain:
 		turn.need, turn.wanted = n.Need, false
+	case n.Need == turns.Full:
+		path, beginAgain = n.path.Since(turn.path)
+	}
+	turn.path = path
+	if beginAgain {
 		is.beginTurns(turn)
 	}
 	turn.served = turn.served || !n.Blocks()
@@ -241,6 +250,7 @@ func (is *Issuer) Awaits(r *history.Record) bool {
 		return false
 	}
 	turn := is.note(n)
+	n.path = turn.path
 	if n.Need == turns.Nothing {
 		return false
 	}

@@ -3,7 +3,6 @@ package epochs
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
@@ -13,9 +12,6 @@ import (
 // The start of an epoch, the change of the room, and a newcomer's certificate and prekeys
 // arrive in any order. If each member who lacks one of them started an epoch for the devices
 // that it knows, the others would answer each with one more.
-
-// settling is for how long another member's epoch may be ahead of what is known here.
-const settling, settlingByRadio = 10 * time.Minute, time.Hour
 
 // fits tells whether an epoch has all the members, and beyond them only valid devices of
 // the others: those whose prekeys have not arrived here.
@@ -48,10 +44,6 @@ func (ep *Epochs) reuse(c identity.Conversation, members []envelope.Member, othe
 	}
 	// A device that has asked for an epoch may have lost the earlier ones.
 	earlier = earlier && !slices.ContainsFunc(members, func(m envelope.Member) bool { _, asked := ep.Offered[m.Device]; return asked })
-	settled := settling
-	if ep.ByRadio(members) {
-		settled = settlingByRadio
-	}
 	ids := ep.Ring.Epochs(ep.SealedAs(c))
 	for _, id := range slices.Backward(ids[:slices.Index(ids, newest)+1]) {
 		info, _ := ep.Ring.Info(id)
@@ -62,7 +54,7 @@ func (ep *Epochs) reuse(c identity.Conversation, members []envelope.Member, othe
 		if ep.fits(info, members, others) {
 			return id, true
 		}
-		if !earlier || info.Issuer == ep.Device || info.Age >= settled {
+		if !earlier || info.Issuer == ep.Device || info.Age >= ep.pathTo(members, others).RosterLag() {
 			break
 		}
 	}

@@ -22,7 +22,7 @@ const positionMargin = 5
 // pathTo describes the way to a room's members. It does not use the keyring.
 func (ep *Epochs) pathTo(members []envelope.Member, others []identity.UserID) turns.Path {
 	path := ep.Cfg.PathToUsers(others...)
-	return turns.Path{Devices: len(members) - 1, RateBps: path.RateBps, Radio: ep.ByRadio(members), Missing: !path.Known}
+	return turns.Path{Devices: len(members) - 1, RateBps: path.RateBps, Radio: ep.ByRadio(members), Missing: path.Missing}
 }
 
 // chainTooLong reports whether a group's epoch has so many live positions of one device that a

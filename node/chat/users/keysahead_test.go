@@ -15,6 +15,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
+	"outrider/node/internal/base/paths"
 )
 
 const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -208,6 +209,40 @@ func TestSubstitutesWaitWhileKeysArrive(t *testing.T) {
 			t.Error("no substitute has acted after the longest pause")
 		}
 	})
+}
+
+// No key reaches another node here. The waits of all members would be over on the later path.
+func TestMembersDoNotAllActWhenThePathSeemsFaster(t *testing.T) {
+	for name, later := range map[string]func(q *squad) paths.State{
+		"the slow radio is no longer heard": func(*squad) paths.State { return paths.State{} },
+		"contact on a faster channel": func(q *squad) paths.State {
+			radio := paths.Radio{Channel: paths.Channel{Name: "radio", RateBps: 9600, Nodes: len(q.nodes)}}
+			for _, n := range q.nodes {
+				radio.Neighbours = append(radio.Neighbours, n.id)
+			}
+			return paths.State{Radios: []paths.Radio{radio}}
+		},
+	} {
+		onCommandNet(t, 12, func(t *testing.T, q *squad, all string) {
+			q.inContact(0) // so no key is made ahead
+			var services []*paths.Service
+			for _, who := range strings.Split(all, "") {
+				services = append(services, q.observing(who, paths.State{JoiningBps: 600}))
+			}
+			made := q.submits(func() {
+				q.locate(all)
+				q.rest(4 * time.Minute)
+				for _, s := range services {
+					s.Update(later(q))
+				}
+				q.locate(all)
+				q.rest(20 * time.Second)
+			})
+			if got := fullKeys(made, len(all)); got != 1 {
+				t.Errorf("%s: %v keys were made, want only that of the first member", name, got)
+			}
+		})
+	}
 }
 
 func TestNodesThatAreCutOffMakeNoKeys(t *testing.T) {

@@ -130,9 +130,9 @@ func TestCallbacksDescribeAPath(t *testing.T) {
 		overIP, allOverIP func() bool
 		want              paths.Path
 	}{
-		"only the radio":      {no, no, paths.Path{RateBps: 1200, Channel: radio, Packet: true, PacketPossible: true, PacketBack: true, PacketOnly: true}},
-		"a link and a patrol": {yes, no, paths.Path{RateBps: 1200, Channel: radio, Packet: true, PacketPossible: true, PacketBack: true}},
-		"a spare radio":       {yes, yes, paths.Path{PacketPossible: true}},
+		"only the radio":      {no, no, paths.Path{Missing: 1, RateBps: 1200, Channel: radio, Packet: true, PacketPossible: true, PacketBack: true, PacketOnly: true}},
+		"a link and a patrol": {yes, no, paths.Path{Missing: 1, RateBps: 1200, Channel: radio, Packet: true, PacketPossible: true, PacketBack: true}},
+		"a spare radio":       {yes, yes, paths.Path{Missing: 1, PacketPossible: true}},
 	} {
 		cfg := chat.Config{PacketRadio: yes, OverIP: c.overIP, AllOverIP: c.allOverIP, Channel: func() chat.Channel { return radio }}
 		if got := cfg.PathTo(paths.Reader{}); got != c.want {

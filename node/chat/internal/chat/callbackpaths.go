@@ -25,6 +25,9 @@ func (c callbackPaths) To(readers ...paths.Reader) paths.Path {
 		p.Known = p.Known && overIP
 		p.PacketPossible = p.PacketPossible || r.PacketRadio || r.Compact
 	}
+	if !p.Known {
+		p.Missing = 1 // the callbacks do not tell how many
+	}
 	p.Packet = p.PacketPossible && !p.Known && !c.BesidePacketRadio()
 	p.PacketBack = p.Packet
 	if c.SlowestHop != nil {

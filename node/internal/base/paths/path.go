@@ -80,6 +80,8 @@ type Path struct {
 	// Known says that every reader is in contact, directly or through known bridges. Otherwise
 	// the other fields assume that the missing readers are behind the thinnest channel in use.
 	Known bool
+	// Missing is the number of readers that are not in contact.
+	Missing int
 	// RateBps is the rate of the slowest radio on the way: a channel, a slow link or a distant
 	// net. It is 0 if there is none.
 	RateBps uint64

@@ -200,6 +200,7 @@ func (v *view) addBridged(p *Path, r Reader, id identity.NodeID) bool {
 // enters every channel in use.
 func (v *view) addMissing(p *Path, r Reader) {
 	p.Known = false
+	p.Missing++
 	p.Channel = thinner(p.Channel, v.inUse)
 	p.crosses(v.slowestBps)
 	p.crosses(v.cfg.ProfileBps)

@@ -8,8 +8,9 @@ import (
 // A slow radio takes minutes from the first probe to the first contact. Features that pace themselves
 // by the path to their readers must not take that time for the absence of a radio.
 
-// joiningFor is how long after its last probe a node is expected to come into contact.
-const joiningFor = 3 * time.Minute
+// joiningFor is how long after its last probe a node is expected to come into contact. At 2.4 kb/s and
+// 30 % loss, over three minutes can pass between two answers, and ten until the first contact.
+const joiningFor = 10 * time.Minute
 
 // JoiningRate returns the rate in bit/s of the slowest thin subnet or routed path on which other nodes are
 // heard, but none is a neighbour yet. It is 0 if there is none.

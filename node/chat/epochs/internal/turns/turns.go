@@ -79,6 +79,10 @@ const (
 	minStandby, minStandbyByRadio = 30 * time.Minute, 6 * time.Hour
 	// standbyAirtimes allows for a key that gets a quarter of the channel, behind other traffic.
 	standbyAirtimes = 4
+
+	// A newcomer's certificates may wait for rosterLagKeys full keys. A packet radio has maxRosterLag.
+	minRosterLag, maxRosterLag = 10 * time.Minute, time.Hour
+	rosterLagKeys              = 4
 )
 
 // A Path describes the way to a room's other devices.
@@ -86,7 +90,7 @@ type Path struct {
 	Devices int
 	RateBps uint64 // of the slowest radio on the way; 0 if none is known
 	Radio   bool   // a packet radio may be on the way
-	Missing bool   // some of the devices are out of contact
+	Missing int    // devices that are out of contact
 }
 
 func (p Path) airtime(bytes int) time.Duration {
@@ -113,6 +117,24 @@ func (p Path) choose(overIP, byRadio time.Duration) time.Duration {
 	return overIP
 }
 
+// Since returns the path by which the turns for a full key are timed, given that with which they began.
+// They begin again when more devices are in contact than before, since these may bring a key. Otherwise
+// the slower rate stays: if the waits shrank, many would end at the same moment. That costs little only
+// once all devices are in contact by a fast path.
+func (p Path) Since(before Path) (timed Path, beginAgain bool) {
+	if p.Missing < before.Missing {
+		return p, true
+	}
+	if p.Missing == 0 && !p.Slow() {
+		return p, false
+	}
+	p.Missing = before.Missing
+	if before.RateBps > 0 && (p.RateBps == 0 || before.RateBps < p.RateBps) {
+		p.RateBps = before.RateBps
+	}
+	return p, false
+}
+
 // Slow reports whether a full key takes so long that members must not all make their own.
 func (p Path) Slow() bool { return p.Radio || p.fullKey() >= slowFrom }
 
@@ -120,7 +142,7 @@ func (p Path) Slow() bool { return p.Radio || p.fullKey() >= slowFrom }
 // who are still waiting then make a key at once. The slowest nets take minutes to bring their nodes into
 // contact, so with missing devices it exceeds the wait of ranks up to 62.
 func (p Path) UntilKnown() time.Duration {
-	if p.Missing {
+	if p.Missing > 0 {
 		return 3 * time.Minute
 	}
 	return time.Minute
@@ -133,6 +155,12 @@ func (p Path) AffordsSpare() bool { return !p.Radio && (p.RateBps == 0 || p.Rate
 // Standby returns how long a key that is made ahead needs to reach everybody.
 func (p Path) Standby() time.Duration {
 	return min(p.choose(minStandby, minStandbyByRadio)+standbyAirtimes*p.fullKey(), envelope.MaxStandby)
+}
+
+// RosterLag returns for how long another member's key may be ahead of the certificates and prekeys that
+// are known here. These cross a slow path behind keys.
+func (p Path) RosterLag() time.Duration {
+	return min(max(p.choose(minRosterLag, maxRosterLag), rosterLagKeys*p.fullKey()), maxRosterLag)
 }
 
 // KeeperWait returns how long after a removal the keeper of a key tree with the given rank sends

@@ -93,12 +93,52 @@ func TestTheSlowestRadiosGetNoSpareTree(t *testing.T) {
 }
 
 func TestMembersKeepTheirTurnsWhileSomeAreMissing(t *testing.T) {
-	p := Path{Devices: 63, Missing: true}
+	p := Path{Devices: 63, Missing: 1}
 	if last := p.Wait(Full, p.Devices-1); last >= p.UntilKnown() {
 		t.Errorf("the last turn comes after %v, but all act after %v", last, p.UntilKnown())
 	}
-	p.Missing = false
+	p.Missing = 0
 	if got, want := p.UntilKnown(), time.Minute; got != want {
 		t.Errorf("with all in contact a position waits %v, want %v", got, want)
+	}
+}
+
+func TestWaitsShrinkOnlyWhenTheTurnsBeginAgain(t *testing.T) {
+	random := rand.New(rand.NewPCG(83, 0))
+	for range 200 {
+		const devices = 32
+		timed, beginnings := Path{Devices: devices, Missing: devices}, 0
+		for range 200 {
+			seen := Path{Devices: devices, RateBps: uint64(random.IntN(2)) * 300 << random.IntN(8), Missing: random.IntN(devices + 1)}
+			next, beginAgain := seen.Since(timed)
+			want := max(timed.fullKey(), seen.fullKey())
+			if beginAgain || seen.Missing == 0 && !seen.Slow() {
+				want = seen.fullKey()
+			}
+			if next.fullKey() != want {
+				t.Fatalf("%+v after %+v: a turn takes %v, want %v", seen, timed, next.fullKey(), want)
+			}
+			if beginAgain {
+				beginnings++
+			}
+			timed = next
+		}
+		if beginnings == 0 || beginnings > devices {
+			t.Fatalf("the turns began again %d times, want 1 to %d", beginnings, devices)
+		}
+	}
+}
+
+func TestCertificatesMayLagLongerOnSlowerPaths(t *testing.T) {
+	for p, want := range map[Path]time.Duration{
+		{Devices: 24}:                10 * time.Minute,
+		{Devices: 24, RateBps: 9600}: 10 * time.Minute,
+		{Devices: 96, RateBps: 9600}: 16 * time.Minute,
+		{Devices: 24, RateBps: 600}:  time.Hour,
+		{Devices: 3, Radio: true}:    time.Hour,
+	} {
+		if got := p.RosterLag(); got != want {
+			t.Errorf("%+v: %v, want %v", p, got, want)
+		}
 	}
 }
