@@ -52,6 +52,7 @@ type followUp struct {
 	late     bool // Retry has added a short series after the first
 	attempts int  // that have been made, counting the question that a late series skips
 	due      Time // of the next attempt; never if none is planned
+	plain    bool // the repetition that is under way goes by the usual method alone
 	content  *job // the part of a repetition that is still to be sent
 }
 
@@ -317,7 +318,12 @@ func (e *Engine) fillAttempt(now Time, b *builder, f *followUp) {
 		f.attempts = max(f.attempts, questions)
 	}
 	if f.attempts >= questions {
-		e.redundant = Copies{To: awaited, Missing: f.missing, Check: f.attempts > questions || f.late || f.missing}
+		if f.content == nil {
+			f.plain = e.staysPlain(now, f, awaited)
+		}
+		if !f.plain || f.missing {
+			e.redundant = Copies{To: awaited, Missing: f.missing, Check: f.attempts > questions || f.late || f.missing}
+		}
 		for _, name := range awaited {
 			e.near.get(name).silence.doubted = true
 		}
@@ -342,6 +348,16 @@ func (e *Engine) fillAttempt(now Time, b *builder, f *followUp) {
 		f.due, f.forced = never, false
 		e.backOff(now, awaited)
 	}
+}
+
+// staysPlain reports whether a repetition goes by the usual method alone. Where collisions explain missing
+// answers, the copies of a redundant frame and of its answers would cause more, and keep the channel
+// overloaded. There the other methods wait for the fifth attempt, or until a neighbour has missed a series.
+// So the first of the frequent rechecks by Retry is plain too.
+func (e *Engine) staysPlain(now Time, f *followUp, awaited []Name) bool {
+	last := f.attempts == questions+repetitions-1
+	missedSeries := func(name Name) bool { return e.near.get(name).silence.series > 0 }
+	return e.collisionsLikely(now) && !last && !slices.ContainsFunc(awaited, missedSeries)
 }
 
 // answerSize is the frame of an answer: header, HAVE and digest.

@@ -18,6 +18,8 @@ const (
 	loadPerWideGapFrame = 7
 	// longestDeferral, in full frames, keeps routine traffic moving on a channel that is never silent.
 	longestDeferral = 16
+	// collisionLoad is the load from which most frames of two hidden nodes may collide.
+	collisionLoad = 40
 	// hiddenCheckEvery limits a search whose cost grows with the square of the neighbours.
 	hiddenCheckEvery = time.Second
 )
@@ -33,7 +35,8 @@ type spacer struct {
 	afterSilence Time
 
 	loadPerGap  int  // see neighbours.loadPerGap
-	checked     Time // when that was determined
+	between     bool // see neighbours.anyApart
+	checked     Time // when both were determined
 	ownEnded    Time // when this node's last frame without talk has left the radio
 	routineTurn Time // when a frame was last open to routine traffic
 }
@@ -48,6 +51,7 @@ func (e *Engine) planGaps(now Time) {
 	}
 	if now >= s.checked+hiddenCheckEvery {
 		s.loadPerGap = e.near.loadPerGap()
+		s.between = e.near.anyApart()
 		s.checked = now
 	}
 	if s.loadPerGap == 0 {
@@ -59,6 +63,23 @@ func (e *Engine) planGaps(now Time) {
 	s.afterOwn = s.ownEnded + gap
 	silent := max(e.silentSince()+gap, e.urgentRepair())
 	s.afterSilence = max(s.afterOwn, min(silent, s.routineTurn+longestDeferral*frame))
+}
+
+// collisionsLikely reports whether this node is on a busy channel, and is hidden from a node or between two such.
+func (e *Engine) collisionsLikely(now Time) bool {
+	hidden := e.spacer.loadPerGap > 0 || e.spacer.between
+	return hidden && e.meter.loadPercent(now) >= collisionLoad && !e.meter.slots.seen(now)
+}
+
+// anyApart reports whether two confirmed neighbours do not hear each other, so that their frames collide here.
+func (t *neighbours) anyApart() bool {
+	for i, a := range t.all {
+		apart := func(b *neighbour) bool { return b.confirmed && !a.reaches(b) }
+		if a.confirmed && slices.ContainsFunc(t.all[:i], apart) {
+			return true
+		}
+	}
+	return false
 }
 
 // clear lets the next frame go without a gap.

@@ -185,3 +185,34 @@ func TestATextTakesNoLongMailPastAGap(t *testing.T) {
 		t.Errorf("the frame has %d bytes, want the text alone", len(frame))
 	}
 }
+
+// The node in the middle of a column does not hear the multicast of one end, or the other way round.
+func TestBetweenHiddenNodesOnlyTheLastRepetitionIsRedundant(t *testing.T) {
+	for name, c := range map[string]struct {
+		reach, author, deaf int
+		loaded              bool
+		redundant           int
+	}{
+		"an end of a loaded column":     {1, 0, 1, true, 1},
+		"the middle of a loaded column": {1, 1, 0, true, 1},
+		"an idle column":                {1, 0, 1, false, repetitions},
+		"all hear each other":           {2, 0, 1, true, repetitions},
+	} {
+		w, _, _ := column{radio{nodes: 3, bps: 64_000}, c.reach}.settle(t, 1)
+		s, apart := w.all[c.author], w.apart
+		w.apart = func(from, to int) bool { return to == c.deaf || apart(from, to) }
+		s.writeFlash(flashSize)
+		for range 15 {
+			if c.loaded {
+				s.meter.usedFor(w.now, OverheadUse, loadWindow/2-min(s.meter.decayed(w.now, s.meter.recent), loadWindow/2))
+			}
+			w.run(time.Second)
+		}
+		if f := s.confirms.open[0]; !f.over() {
+			t.Fatalf("%s: only %d attempts were made", name, f.attempts)
+		}
+		if got := len(w.redundant); got != c.redundant {
+			t.Errorf("%s: %d redundant frames, want %d", name, got, c.redundant)
+		}
+	}
+}
