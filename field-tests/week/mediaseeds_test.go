@@ -92,8 +92,13 @@ func (p radioPath) packetTime() time.Duration {
 
 func lossy(n exercise.Net) bool { return n.Loss > 0 || n.Fade > 0 || n.Collisions }
 
-// trials returns a file of fileAirtime, with FLASH that take a tenth of the air at most. Two of three
-// seeds also get trips.
+// hasHiddenNodes reports whether the frames of nodes that do not hear each other collide on a net.
+func hasHiddenNodes(n exercise.Net) bool { return n.Collisions && hopsOn(n) > 1 }
+
+// trials returns a file of fileAirtime, with FLASH whose first copies take a tenth of the air at most.
+// With second copies, confirmations and purges they take about three tenths. That is most of what
+// hidden nodes can use without carrier sense, so there FLASH is three times rarer. Two of three seeds
+// also get trips.
 func (p radioPath) trials(seed uint64, nodes int) exercise.Trials {
 	packetTime := max(p.packetTime(), time.Microsecond)
 	packets := min(int(fileAirtime/packetTime), maxFileBytes/packetBytes)
@@ -101,6 +106,9 @@ func (p radioPath) trials(seed uint64, nodes int) exercise.Trials {
 		FileBytes:  packets * packetBytes,
 		FlashEvery: max(time.Duration(packets)*packetTime/20, 10*p.airtime(), 250*time.Millisecond),
 		Patience:   10*time.Minute + 200*p.airtime(),
+	}
+	if slices.ContainsFunc(p, hasHiddenNodes) {
+		t.FlashEvery = max(t.FlashEvery, 30*p.airtime())
 	}
 	r := rand.New(rand.NewPCG(seed, 789))
 	if r.IntN(3) > 0 {
