@@ -183,6 +183,7 @@ func TestFlowGrowsWithASlowCoreOnALAN(t *testing.T) {
 		f.setIdleRTT(time.Millisecond)
 		keepFull(t, f, bundle.Routine, 600*time.Millisecond)
 		time.Sleep(15 * time.Second)
+		synctest.Wait() // a round of answers arrives at this very moment
 		if got, want := f.size(), 100*pieceSize; got < want {
 			t.Errorf("window = %d, want at least %d", got, want)
 		}
