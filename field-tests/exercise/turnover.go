@@ -28,8 +28,9 @@ var Events = []Event{FirstMessage, Join, Revocation, LostNode, Renewal}
 
 const (
 	// untilConfirmed is a little more than the admin's node waits before it confirms the people who have
-	// joined, with a certificate for each. The rooms have made their spare key trees by then.
-	untilConfirmed = 65 * time.Minute
+	// joined, with a certificate for each: an hour, and up to ten minutes until its next check. The rooms
+	// have made their spare key trees by then.
+	untilConfirmed = 73 * time.Minute
 	// keyLife is a little more than a room's key lasts.
 	keyLife = 7*24*time.Hour + time.Hour
 	// patience is how long anything may take before it counts as Never.
