@@ -23,6 +23,8 @@ const (
 	fanoutLead = 800 * time.Millisecond
 	// longCopy is the airtime from which that queue may hold only one copy.
 	longCopy = time.Second
+	// slowFullFrame is the size of a full frame on a slow channel.
+	slowFullFrame = 640
 )
 
 var errFanoutFull = errors.New("too many datagrams wait for their copies to be sent")
@@ -45,6 +47,9 @@ type radioQueue struct {
 	least time.Duration // airtime of a small probe, which includes the time to key
 	spent *rate.Limiter // in microseconds of airtime; the tokens that it lacks are the backlog
 	yield time.Duration // how much longer the turns of other nodes can make that
+
+	heardAir time.Duration // airtime of the other nodes' copies, decaying over loadWindow
+	heardAt  time.Time
 }
 
 // maxCharge is the most airtime that a radioQueue counts at once.
@@ -81,12 +86,41 @@ func (q *radioQueue) wait(size int, now time.Time) time.Duration {
 // sent counts a copy. Each of the other nodes may take a turn before it.
 func (q *radioQueue) sent(size, others int, now time.Time) {
 	air := q.airtime(size)
+	if q.airtime(slowFullFrame) >= longCopy {
+		q.charge(air+q.expectedTurns(others, now), now)
+		q.yield = 0
+		return
+	}
 	q.charge(air, now)
 	q.yield = time.Duration(others) * min(q.backlog(now), max(air, fanoutLead))
 }
 
+// expectedTurns is how long a copy is likely to wait for those of other nodes, where full copies are long.
+// There the radio drops the next copy before this node has heard that another is sending, so the wait
+// follows from the load that was heard earlier. That is only a part of the real one, since frames are lost.
+func (q *radioQueue) expectedTurns(others int, now time.Time) time.Duration {
+	const turnsAtFullLoad, mostTurns = 3, 2
+	q.decay(others, now)
+	load := q.heardAir.Seconds() / q.loadWindow(others).Seconds()
+	turns := min(load*turnsAtFullLoad, mostTurns, float64(others))
+	return time.Duration(turns * float64(q.airtime(slowFullFrame)))
+}
+
+// loadWindow is the time of four full frames with their copies.
+func (q *radioQueue) loadWindow(copies int) time.Duration {
+	return 4 * time.Duration(max(copies, 1)) * q.airtime(slowFullFrame)
+}
+
+func (q *radioQueue) decay(copies int, now time.Time) {
+	windows := now.Sub(q.heardAt).Seconds() / q.loadWindow(copies).Seconds()
+	q.heardAir = time.Duration(float64(q.heardAir) * math.Exp(-windows))
+	q.heardAt = now
+}
+
 // heard counts the copies of another node's frame, which have kept this node's waiting.
 func (q *radioQueue) heard(size, copies int, now time.Time) {
+	q.decay(copies, now)
+	q.heardAir = min(q.heardAir+time.Duration(copies)*q.airtime(size), q.loadWindow(copies))
 	if q.backlog(now) > 0 {
 		delay := min(time.Duration(copies)*q.airtime(size), q.yield)
 		q.charge(delay, now)

@@ -252,6 +252,32 @@ func TestLargeFramesReachAllMembersOfASlowChannel(t *testing.T) {
 	}
 }
 
+// Three nodes send at random times, and together take four fifths of the channel.
+func TestLongCopiesOfSeveralSendersArrive(t *testing.T) {
+	const nodes, senders, frames, size, rate = 5, 3, 200, 700, 2400
+	a := routedAt(rate, 0)
+	a.queueLimit = 2 * time.Second
+	a.during(t, func(t *testing.T) {
+		a.startRouted(nodes)
+		a.keepContacts()
+		a.await("members", 15*time.Minute, hasMembers(nodes-1))
+		time.Sleep(10 * time.Minute)
+		r, usualGap := rand.New(rand.NewPCG(1, 1)), (nodes-1)*airtime(size, rate)*5/4
+		for i := range byte(frames) {
+			if err := a.hosts[r.IntN(senders)].Channels()[0].Send(append([]byte{markFrame, i}, make([]byte, size)...)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Duration(r.ExpFloat64() * float64(usualGap)))
+		}
+		time.Sleep(5 * time.Minute)
+		for _, h := range a.hosts[senders:] {
+			if got := len(h.Channels()[0].frames); got < frames*85/100 {
+				t.Errorf("node %d has %d of %d frames, want at least 85 %%", h.index, got, frames)
+			}
+		}
+	})
+}
+
 func TestCopiesWaitForTheTurnsOfOthers(t *testing.T) {
 	const size, others = 558, 4 // 0.4 s at 9,600 bit/s, after the speed-up
 	q, now := newRadioQueue(), time.Now()
