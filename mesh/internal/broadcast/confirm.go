@@ -188,7 +188,7 @@ func (e *Engine) loneAlarm(now Time) *job {
 	if len(jobs) == 0 || len(jobs) > 1 && jobs[1].Queue == Urgent {
 		return nil
 	}
-	if j := jobs[0]; j.alarming() && j.express() && !j.requested && e.backlogged(now) && e.feedbackUpTo(Urgent) > now {
+	if j := jobs[0]; j.alarming() && j.express() && !j.requested && e.backlogged(now) && e.feedbackAbout(upTo(Urgent)) > now {
 		return j
 	}
 	return nil

@@ -66,6 +66,14 @@ const (
 	setCount = File
 )
 
+// A classSet has a bit for each class.
+type classSet uint8
+
+// upTo returns the classes from Urgent to last.
+func upTo(last Class) classSet { return classSet(2)<<last - 1 }
+
+func (s classSet) has(c Class) bool { return s&(1<<c) != 0 }
+
 // patience is how long traffic of a class waits for a frame that is sent anyway.
 func (c Class) patience() time.Duration {
 	switch c {

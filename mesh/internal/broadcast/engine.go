@@ -221,7 +221,7 @@ func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
 	switch {
 	case e.prompt(now, it.Queue):
 		e.receipts.pushed(it.Key)
-	case it.Class.rides() && copies == 0 && len(e.unnamed) < maxUnlisted:
+	case (it.Class.rides() || it.Class == Control) && copies == 0 && len(e.unnamed) < maxUnlisted:
 		e.unnamed = append(e.unnamed, it.Key)
 	}
 	if it.Queue == Urgent && e.meter.lossPercent() >= parityFromLoss {
@@ -295,7 +295,8 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 	last := it.Class < Large && from.busyUntil(Large) <= now // otherwise the sender's later frames show a loss
 	requested := it.Class.rides() && e.in.wasAsked(it.Key)   // it has been named, and asked for aloud
 	worthNaming := it.Class <= Mail || e.spare(now) && !requested
-	if have.target != 0 || last && worthNaming {
+	writersWait := it.Class == Control // nobody can write to a new device without it
+	if have.target != 0 || last && worthNaming || writersWait {
 		e.notices.add(have)
 	}
 }

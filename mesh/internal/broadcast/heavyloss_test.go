@@ -102,3 +102,17 @@ func TestPositionsWaitForTheirTurnOnABusyLossyChannel(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOverheardListShowsWhatIsMissing(t *testing.T) {
+	w := settledUnit(t, 0, 1)
+	holder, addressee, hearer := w.all[0], w.all[1], w.all[2]
+	keys := w.stock(3, holder)
+	list := holder.sets[Mail].describe(allKeys, fewSums, holder.mostKeys())
+	list.to, list.class = addressee.cfg.Self, Mail
+	hearer.onComparison(w.now, hearer.near.get(holder.cfg.Self), &list)
+	for _, key := range keys {
+		if missing := hearer.in.find(key); missing == nil || missing.holder() != holder.cfg.Self {
+			t.Errorf("the hearer does not ask the sender of the list for %x", key)
+		}
+	}
+}

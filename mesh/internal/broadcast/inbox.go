@@ -10,6 +10,7 @@ const (
 	maxWantsOf = 256     // that one neighbour has caused
 	maxPartial = 4 << 20 // bytes of bodies that are being collected
 	maxAsked   = 48      // items of a class that one holder is asked for at a time
+	maxEager   = 8       // more than the certificates and prekeys of a new device
 	maxTries   = 4       // unanswered requests, after which a holder is given up
 
 	firstUrgentTries = 2 // see want.tryAnotherHolder
@@ -30,6 +31,7 @@ type want struct {
 	tries   int
 	passive bool // collected from what is heard, and never asked for
 	prompt  bool // see prompt.go
+	eager   bool // see inbox.roomForEager
 	named   bool // all of it was asked for
 
 	ahead    bool          // its request goes before those of the neighbours
@@ -170,7 +172,7 @@ func (w *want) asked(now Time, t timing) {
 	if w.urgent {
 		wait = min(wait, longestUrgentPause*t.rtt)
 	}
-	if w.class > Mail && !w.prompt {
+	if w.class > Mail && !w.prompt && !w.eager {
 		wait *= 2
 	}
 	if len(w.holders) == 0 {
@@ -189,10 +191,27 @@ func (w *want) asked(now Time, t timing) {
 
 // readyAt holds a request back while the holder is still sending.
 func (w *want) readyAt(near *neighbours) Time {
-	if n := near.get(w.holder()); n != nil {
-		return max(w.ready, min(n.busyUntil(w.class+1), w.latest))
+	n := near.get(w.holder())
+	if n == nil {
+		return w.ready
 	}
-	return w.ready
+	busy := n.busyUntil(w.class + 1)
+	if w.eager {
+		busy = n.busy[w.class]
+	}
+	return max(w.ready, min(busy, w.latest))
+}
+
+// roomForEager reports whether one more certificate or prekey may be requested eagerly. A holder sends a
+// few of them between its long mail (see shortControlFirst), so those requests do not wait for the end of that mail.
+func (in *inbox) roomForEager() bool {
+	count := 0
+	for _, w := range in.wants {
+		if w.eager {
+			count++
+		}
+	}
+	return count < maxEager
 }
 
 // passedOver reports whether the holder of a file has gone on to other pieces and left this one
@@ -295,14 +314,14 @@ func (in *inbox) foremost() (list []*want) {
 }
 
 // due is when a request needs a frame.
-func (in *inbox) due(last Class, near *neighbours, t timing) Time {
+func (in *inbox) due(classes classSet, near *neighbours, t timing) Time {
 	at := never
 	for _, w := range in.foremost() {
 		spread := t.window
 		if w.ahead {
 			spread = t.slot
 		}
-		if w.class <= last {
+		if classes.has(w.class) {
 			at = min(at, w.readyAt(near)+w.patience+spread/1024*time.Duration(in.jitter))
 		}
 	}
@@ -442,9 +461,9 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 }
 
 // fill adds the requests that are ready.
-func (in *inbox) fill(now Time, b *builder, wants []*want, last Class, near *neighbours, t timing) {
+func (in *inbox) fill(now Time, b *builder, wants []*want, classes classSet, near *neighbours, t timing) {
 	for i, first := range wants {
-		if first.class > last || first.readyAt(near) > now {
+		if !classes.has(first.class) || first.readyAt(near) > now {
 			continue
 		}
 		r, room := record{kind: kindWant, class: first.class, to: first.holder()}, b.room()-6

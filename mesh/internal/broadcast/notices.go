@@ -54,21 +54,21 @@ func (q *notices) overheard(k kind, key Key, inRange func(Name) bool) {
 
 func (n *notice) said() { n.left, n.due = n.left-1, never }
 
-func (q *notices) due(last Class) Time {
+func (q *notices) due(classes classSet) Time {
 	at := never
 	for _, n := range q.list {
-		if n.class <= last {
+		if classes.has(n.class) {
 			at = min(at, n.due)
 		}
 	}
 	return at
 }
 
-func (q *notices) fill(b *builder, last Class) {
+func (q *notices) fill(b *builder, classes classSet) {
 	var done [kinds][Classes]bool
 	for i, first := range q.list {
-		if first.class > last {
-			break
+		if !classes.has(first.class) {
+			continue
 		}
 		if first.kind == kindPurge {
 			if b.add(record{kind: kindPurge, key: first.key, data: first.secret[:]}) {

@@ -208,7 +208,7 @@ func (o *outbox) busy(now Time) (mask uint8) {
 	return mask
 }
 
-// order lists the jobs for the next frame. Only urgent traffic may starve the rest.
+// order lists the jobs for the next frame. Only urgent traffic may starve the lower classes.
 func (o *outbox) order(now Time, paced bool) []*job {
 	busy := o.busy(now)
 	o.frames++
@@ -226,19 +226,31 @@ func (o *outbox) order(now Time, paced bool) []*job {
 }
 
 // shortControlFirst moves a short queue of certificates and prekeys ahead of long mail, such as room
-// keys. Nobody can write to a new device without them, not even FLASH. A whole roster keeps its place.
+// keys, and ahead of a long queue of urgent ones. Without them nobody can write to a new device or read
+// its messages, not even FLASH. A whole roster keeps its place.
 func shortControlFirst(jobs []*job) []*job {
-	from := sort.Search(len(jobs), func(i int) bool { return jobs[i].Queue >= Control })
-	to := sort.Search(len(jobs), func(i int) bool { return jobs[i].Queue > Control })
-	size := 0
-	for _, j := range jobs[from:to] {
-		size += int(j.Size)
+	start := func(class Class) int {
+		return sort.Search(len(jobs), func(i int) bool { return jobs[i].Queue >= class })
 	}
-	long := slices.IndexFunc(jobs[:from], func(j *job) bool { return j.Queue == Mail && !j.express() })
-	if long < 0 || size == 0 || size > shortControl {
+	from, to := start(Control), start(Control+1)
+	if from == to || sizeOf(jobs[from:to]) > shortControl {
+		return jobs
+	}
+	longUrgentQueue := sizeOf(jobs[:start(Mail)]) > shortControl
+	long := slices.IndexFunc(jobs[:from], func(j *job) bool {
+		return !j.express() && (j.Queue == Mail || j.Queue == Urgent && longUrgentQueue)
+	})
+	if long < 0 {
 		return jobs
 	}
 	return slices.Concat(jobs[:long], jobs[from:to], jobs[long:from], jobs[to:])
+}
+
+func sizeOf(jobs []*job) (bytes int) {
+	for _, j := range jobs {
+		bytes += int(j.Size)
+	}
+	return bytes
 }
 
 // repetitionsLast lists the jobs, with the repetitions of urgent ones behind those that have not been sent.

@@ -123,7 +123,7 @@ func (e *Engine) fillBeacon(now Time, b *builder) {
 			}
 		}
 	}
-	e.notices.fill(b, Kept)
+	e.notices.fill(b, upTo(Kept))
 	if now-e.active > 2*period && !e.custody.unconfirmed() {
 		period *= idleFactor
 	} else {

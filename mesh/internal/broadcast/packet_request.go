@@ -42,7 +42,7 @@ func (e *Engine) fillPacketWants(now Time, b *builder, wants []*want, last Class
 	for i, w := range wants {
 		tries[i] = w.tries
 	}
-	e.in.fill(now, b, wants, last, &e.near, e.timing())
+	e.in.fill(now, b, wants, upTo(last), &e.near, e.timing())
 	var asked []*want
 	for i, w := range wants {
 		if w.tries > tries[i] && w.wholeMessage() && len(w.holders) > 0 {
@@ -72,10 +72,10 @@ func (e *Engine) answerTime(now Time, w *want) time.Duration {
 // packetFeedbackDue is when feedback about the classes up to last needs a frame. Few hearers miss
 // the same ordinary message, so requests for those spread over half the window.
 func (e *Engine) packetFeedbackDue(last Class) Time {
-	at, t := e.feedbackUpTo(last), e.timing()
-	if last == Urgent || e.in.due(Urgent, &e.near, t) < never {
+	at, t := e.feedbackAbout(upTo(last)), e.timing()
+	if last == Urgent || e.in.due(upTo(Urgent), &e.near, t) < never {
 		return at
 	}
 	t.window /= 2
-	return min(at, e.in.due(Mail, &e.near, t))
+	return min(at, e.in.due(upTo(Mail), &e.near, t))
 }

@@ -42,7 +42,7 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	urgentOpen, shortPause := min(open, max(reserve, bu.reserveReady())), min(bu.free, bu.leaves+slot)
 	o.urgent = max(urgentOpen, bu.free)
 	o.fresh = [...]Time{Urgent: max(urgentOpen, shortPause), Mail: max(open, shortPause)}
-	if e.out.busy(now)&(1<<Urgent) != 0 || e.feedbackUpTo(Urgent) <= now { // each text would begin a new pause
+	if e.out.busy(now)&(1<<Urgent) != 0 || e.feedbackAbout(upTo(Urgent)) <= now { // each text would begin a new pause
 		o.fresh[Mail] = o.mail
 	}
 	pressed, offset := e.pressed(), e.backoff(e.timing())/2
@@ -175,7 +175,7 @@ func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 // soon or the node is strained, and the reserve for urgent frames carries none but their own.
 func (e *Engine) addRiders(now Time, b *builder, j *job) {
 	if e.gate.closed {
-		e.notices.fill(b, Urgent)
+		e.notices.fill(b, upTo(Urgent))
 		return
 	}
 	if e.budget.ownStrain > 0 && now >= e.budget.ready(useMailFeedback) {
@@ -184,8 +184,8 @@ func (e *Engine) addRiders(now Time, b *builder, j *job) {
 		e.fillPacketWants(now, b, e.in.foremost(), Mail)
 		e.budget.charge(now, useMailFeedback, e.meter.air(b.size())-before)
 	}
-	if !j.express() || e.budget.strain > 0 || e.notices.due(Mail) <= now+e.timing().busy {
-		e.notices.fill(b, Kept)
+	if !j.express() || e.budget.strain > 0 || e.notices.due(upTo(Mail)) <= now+e.timing().busy {
+		e.notices.fill(b, upTo(Kept))
 	}
 }
 
@@ -207,8 +207,8 @@ func (e *Engine) fillPacketFeedback(now Time, b *builder, last Class, u use) {
 				e.fillComparisons(now, b, class)
 			}
 		case 2:
-			if !b.empty() || e.notices.due(last) <= now {
-				e.notices.fill(b, last)
+			if !b.empty() || e.notices.due(upTo(last)) <= now {
+				e.notices.fill(b, upTo(last))
 			}
 		}
 	}

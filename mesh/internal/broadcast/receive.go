@@ -168,6 +168,7 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		}
 		w.passive = e.cfg.Packet != nil
 		w.urgent = class == Urgent && e.cfg.Packet == nil
+		w.eager = class == Control && e.cfg.Packet == nil && e.in.roomForEager()
 		w.prompt = e.asksPromptly(now, class)
 		w.ahead = w.prompt && slices.ContainsFunc(e.freshMessages(now), urgentMessage.brought)
 		w.patience = e.requestWait(now, class)

@@ -127,6 +127,11 @@ func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
 		if e.near.get(r.to) != nil {
 			c.overheard(now, t)
 		}
+		if r.kind == kindList && e.cfg.Packet == nil { // under heavy loss, few of this node's own comparisons succeed
+			for _, key := range r.keys {
+				e.want(now, n, key, r.class)
+			}
+		}
 		return
 	}
 	// A comparison takes processor time in proportion to the set.

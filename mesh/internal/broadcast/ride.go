@@ -83,8 +83,9 @@ func (e *Engine) awaitsRepairs(now Time, n *neighbour, class Class) bool {
 	return now-n.delayed[class] < comparisonDelay
 }
 
-// nameRiders has the next frame name the routine items that were just pushed, unless a hearer does so
-// first. Otherwise a lone hearer would need a comparison to find out that it has missed one.
+// nameRiders has the next frame name the positions, receipts, certificates and prekeys that were just
+// pushed, unless a hearer does so first. Otherwise a lone hearer would need a comparison to find out
+// that it has missed one.
 func (e *Engine) nameRiders() {
 	e.unnamed = slices.DeleteFunc(e.unnamed, func(key Key) bool {
 		if e.out.find(key) != nil {

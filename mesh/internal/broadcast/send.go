@@ -202,7 +202,7 @@ func (e *Engine) dataDue(now Time) Time {
 }
 
 // pressed returns until when messages wait for the channel, here or at a neighbour.
-// Meanwhile nobody repeats or asks for anything less urgent, except now and then.
+// Meanwhile nobody repeats or asks for anything outside messageClasses, except now and then.
 func (e *Engine) pressed() (until Time) {
 	for _, n := range e.near.all {
 		until = max(until, n.busyUntil(Live))
@@ -210,7 +210,11 @@ func (e *Engine) pressed() (until Time) {
 	return max(until, e.backlog)
 }
 
-// restrained returns until when feedback is about messages only.
+// messageClasses are messages, their keys, and the certificates and prekeys without which they can be
+// neither written nor read.
+const messageClasses classSet = 1<<Urgent | 1<<Mail | 1<<Control
+
+// restrained returns until when feedback is about messageClasses only.
 func (e *Engine) restrained() Time { return min(e.pressed(), e.relieved+2*e.timing().hold) }
 
 // expressCost keeps the short messages of all nodes that skip the pacing to half the channel.
@@ -242,11 +246,13 @@ func (e *Engine) requestTiming(now Time) timing {
 	return t
 }
 
-// feedbackUpTo is when feedback about the classes up to last needs a frame.
-func (e *Engine) feedbackUpTo(last Class) Time {
-	at := min(e.notices.due(last), e.in.due(last, &e.near, e.timing()))
-	for i := range min(last+1, setCount) {
-		at = min(at, e.comparers[i].due())
+// feedbackAbout is when feedback about some classes needs a frame.
+func (e *Engine) feedbackAbout(classes classSet) Time {
+	at := min(e.notices.due(classes), e.in.due(classes, &e.near, e.timing()))
+	for class := range setCount {
+		if classes.has(class) {
+			at = min(at, e.comparers[class].due())
+		}
 	}
 	return at
 }
@@ -255,12 +261,13 @@ func (e *Engine) feedbackDue() Time {
 	if len(e.near.all) == 0 {
 		return never
 	}
-	routine := max(e.feedbackUpTo(Kept), e.restrained()+e.backoff(e.timing()), e.spacer.afterSilence)
-	at := min(e.near.due, e.feedbackUpTo(Mail), routine)
+	restrained := max(e.feedbackAbout(upTo(Kept)), e.restrained()+e.backoff(e.timing()))
+	routine := max(min(restrained, e.feedbackAbout(messageClasses)), e.spacer.afterSilence)
+	at := min(e.near.due, e.feedbackAbout(upTo(Mail)), routine)
 	for _, x := range e.echoes {
 		at = min(at, x.due)
 	}
-	at = max(at, min(e.feedbackUpTo(Urgent), e.handover))
+	at = max(at, min(e.feedbackAbout(upTo(Urgent)), e.handover))
 	return max(at, e.spacer.afterOwn, e.pacer.own, e.pacer.feedback.Ready(4*e.Window()))
 }
 
@@ -298,37 +305,38 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 
 func (e *Engine) fillFeedback(now Time, b *builder) {
 	e.fillEchoes(now, b)
-	last := Mail
-	if now >= e.restrained() {
-		last = Kept
+	classes := upTo(e.lastClass(now))
+	if now < e.restrained() {
+		classes &= messageClasses
 	}
-	last = min(last, e.lastClass(now))
 	listFirst := now >= e.near.due
 	if listFirst {
 		e.near.fill(now, b, 0)
 	}
-	for class := range min(last, Mail) + 1 {
-		e.fillComparisons(now, b, class)
-	}
+	e.fillComparisonsOf(now, b, classes&upTo(Mail))
 	if len(e.near.all) > 0 {
 		e.in.review(now, &e.near, e.host.Wants)
-		e.in.fill(now, b, e.in.foremost(), last, &e.near, e.requestTiming(now))
+		e.in.fill(now, b, e.in.foremost(), classes, &e.near, e.requestTiming(now))
 	}
 	if b.empty() && e.feedbackDue() > now {
 		return // the rest does not deserve a frame
 	}
-	e.notices.fill(b, last)
-	if last <= Mail {
-		return
-	}
-	if b.room() > e.frameSize()/4 || b.payload == (usage{}) {
+	e.notices.fill(b, classes)
+	all := classes == upTo(Kept)
+	if all && (b.room() > e.frameSize()/4 || b.payload == (usage{})) {
 		e.relieved = now
 	}
-	for class := Live; class < setCount; class++ {
-		e.fillComparisons(now, b, class)
-	}
-	if !listFirst {
+	e.fillComparisonsOf(now, b, classes&^upTo(Mail))
+	if all && !listFirst {
 		e.near.fill(now, b, e.listPeriod(now))
+	}
+}
+
+func (e *Engine) fillComparisonsOf(now Time, b *builder, classes classSet) {
+	for class := range setCount {
+		if classes.has(class) {
+			e.fillComparisons(now, b, class)
+		}
 	}
 }
 
