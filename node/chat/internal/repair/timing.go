@@ -24,8 +24,8 @@ const (
 	// slow path adds the airtime of wrapBytes.
 	minGrace  = 4 * time.Second
 	wrapBytes = 2000
-	// keyAirtimes allows for a key's frames and repair, and for other traffic.
-	keyAirtimes = 3
+	// keyAirtimes allows for a key's frames, their repair under heavy loss, and other traffic.
+	keyAirtimes = 6
 	// KeyGrace is how much longer it may wait while other mail is arriving.
 	KeyGrace = 20 * time.Second
 	// backlogBytes is what a slow path may have to carry after an outage before a key gets its turn.
@@ -83,7 +83,7 @@ func (p Path) Grace() time.Duration { return minGrace + p.Airtime(wrapBytes) }
 // with the earlier repairs of the message.
 func (p Path) KeyPause(repairs int) time.Duration {
 	first := keyAirtimes * p.Airtime(uint64(p.Senders)*wrapBytes)
-	return backoff.Exponential{Min: first, Max: 4 * first}.After(repairs + 1)
+	return backoff.Exponential{Min: first, Max: 2 * first}.After(repairs + 1)
 }
 
 // Backlog returns how much longer it waits for a query of some age. Whatever has held up the query
