@@ -45,6 +45,7 @@ type queryRecord struct {
 type queriedDevice struct {
 	id         identity.DeviceID
 	next       time.Duration // nothing is done before this
+	keyDue     time.Duration // from when the key that it has reported missing may be replaced; 0 if there is none
 	polling    bool          // next is not worth a wake-up of its own
 	attempts   int           // queries since the last progress
 	sealed     time.Duration // when the oldest overdue message was encrypted
@@ -213,9 +214,15 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	if rec.Before != 0 {
 		wait = qs.ledger.PageWait(now, path)
 	}
-	if wait > 0 && !q.hurried {
+	// The queries while a key was too young to be replaced may have used up the airtime for hours.
+	keyIsDue := q.keyDue != 0 && now >= q.keyDue
+	charged := !q.hurried && !keyIsDue
+	if wait > 0 && charged {
 		q.wake(now + min(wait, pollInterval)) // the path may get faster
 		return nil
+	}
+	if keyIsDue {
+		q.keyDue = 0
 	}
 	if rec.Before != 0 {
 		return qs.askRecheck(ctx, q, reader, rec, pause)
@@ -231,7 +238,7 @@ func (qs *queries) reviewDevice(ctx context.Context, q *queriedDevice, owed *ove
 	if sample {
 		qs.nextSample = now + sampleInterval
 	}
-	if !q.hurried {
+	if charged {
 		qs.ledger.QuerySent(qs.Device, path, q.urgent)
 	}
 	q.urgent = slices.ContainsFunc(rows, (*history.Record).Urgent)
@@ -363,6 +370,11 @@ func (qs *queries) answered(reader chat.Device, n *repair.Note, result repairRes
 	case result.confirmed > 0:
 		q.attempts = 0
 		wait = pathTo(qs.Cfg, 2, reader.User).Patience(q.urgent) // the other receipts may be on their way
+	}
+	q.keyDue = 0
+	if result.keyWait > 0 {
+		q.keyDue = qs.Cfg.Clock.Elapsed() + result.keyWait
+		wait = min(wait, result.keyWait)
 	}
 	q.wake(qs.Cfg.Clock.Elapsed() + wait)
 	return qs.store(reader.ID, rec)

@@ -28,8 +28,11 @@ type resender struct {
 	confirmations *confirmations
 }
 
-// A repairResult counts the messages for which an answer has brought progress.
-type repairResult struct{ confirmed, resent int }
+// A repairResult is what an answer has led to.
+type repairResult struct {
+	confirmed, resent int           // messages
+	keyWait           time.Duration // for how long a key that the reader lacks may still be on its way
+}
 
 // A finding is what a reader's device has reported about one message.
 type finding struct {
@@ -84,6 +87,9 @@ func (rs *resender) applyFinding(ctx context.Context, f finding, renewed map[ide
 	if !complete && rs.mustResend(ctx, r, r.Devices[i], f, wasComplete) {
 		result.resent++
 		return rs.resend(ctx, r, f, renewed)
+	}
+	if !complete && rs.lacksLargeKey(r, f) {
+		result.keyWait = max(result.keyWait, rs.keyWait(r, r.Devices[i]))
 	}
 	unchanged := r.Devices[i] == before && complete == wasComplete
 	if r.Live() || unchanged {
@@ -142,8 +148,8 @@ func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history
 	age := time.Duration(rs.Elapsed()-r.Sealed.At) * time.Second
 	backoffElapsed := age >= repair.ResendPause.After(r.Repairs)
 	switch {
-	case f.Status == repair.NoKey && rs.outbox.inNewestLargeEpoch(r):
-		return f.recheck || backoffElapsed && !rs.keyUnderWay(r, d)
+	case rs.lacksLargeKey(r, f):
+		return f.recheck || backoffElapsed && rs.keyWait(r, d) == 0
 	case f.Status.Unreadable(), f.Status == repair.Opened:
 		return f.recheck || backoffElapsed
 	case f.Status == repair.Absent:
@@ -157,14 +163,20 @@ func (rs *resender) mustResend(ctx context.Context, r *history.Record, d history
 	return false
 }
 
-// keyUnderWay reports whether the wraps that lead to r's epoch are too young to have reached device d.
-func (rs *resender) keyUnderWay(r *history.Record, d history.DeviceRecord) bool {
+// lacksLargeKey reports whether the repair of a finding would replace a large room's key.
+func (rs *resender) lacksLargeKey(r *history.Record, f finding) bool {
+	return f.Status == repair.NoKey && rs.outbox.inNewestLargeEpoch(r)
+}
+
+// keyWait returns for how long the wraps that lead to r's epoch are still too young to have reached device d.
+func (rs *resender) keyWait(r *history.Record, d history.DeviceRecord) time.Duration {
 	lineage := rs.epochs.Ring.Lineage(r.Sealed.Epoch)
 	if len(lineage) == 0 {
-		return false
+		return 0
 	}
 	key, _ := rs.epochs.Ring.Info(lineage[len(lineage)-1]) // the later ones are small steps
-	return key.Age < pathTo(rs.Cfg, len(key.Members), recipientOf(r, d)).KeyPause(r.Repairs)
+	pause := pathTo(rs.Cfg, len(key.Members), recipientOf(r, d)).KeyPause(r.Repairs)
+	return max(pause-key.Age, 0)
 }
 
 // vanished reports whether the mesh no longer has a bundle of r. A sole reader's purge does not
