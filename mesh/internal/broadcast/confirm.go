@@ -258,7 +258,7 @@ func (e *Engine) pollConfirm(now Time) (frame []byte, next Time) {
 	for _, a := range e.confirms.answers {
 		answer = min(answer, a.due)
 	}
-	switch at := max(min(max(attempt, e.handover), answer), e.pacer.leaves, e.spacer.afterOwn); {
+	switch at := max(min(max(attempt, e.handover), answer), e.lastFrameLeaves(Urgent), e.spacer.afterOwn); {
 	case at > now:
 		return nil, at
 	case e.out.busy(now)&(1<<Urgent) != 0:

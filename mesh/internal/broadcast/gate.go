@@ -33,11 +33,22 @@ func (e *Engine) RadioFree() Time {
 	if e.timing().frame <= slowFrame {
 		return min(e.pacer.leaves, e.handover)
 	}
-	free := max(e.pacer.leaves+e.pacer.rest, e.startup.clear)
+	free := max(e.lastFrameLeaves(Urgent)+e.pacer.rest, e.startup.clear)
 	if e.Alerting() {
 		return free
 	}
 	return max(free, e.startup.yield)
+}
+
+// lastFrameLeaves returns when our last frame is half out of the radio, as far as the next of a class has
+// to allow for that. A medium that sends long copies spaces them itself, and drops none that come early.
+// There each frame that is heard can add half a minute to the estimate, which urgent items do not wait for.
+func (e *Engine) lastFrameLeaves(next Class) Time {
+	copies := time.Duration(e.meter.copies)
+	if next == Urgent && copies > 1 && e.timing().frame/copies >= slowFrame {
+		return e.pacer.soonest
+	}
+	return e.pacer.leaves
 }
 
 // Alerting reports whether an urgent message of this node waits to be sent.

@@ -27,6 +27,7 @@ type pacer struct {
 	lastSize int
 	leaves   Time          // when our last frame is half out of the radio
 	rest     time.Duration // the other half
+	soonest  Time          // as leaves, if no frame of another node goes first
 	stalled  Time
 	feedback limit.Bucket
 	attempts limit.Bucket // to have urgent messages confirmed
@@ -49,6 +50,7 @@ type pacer struct {
 
 func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
 	p.turns, p.leaves = neighbours, max(p.leaves+air/2, now)+air/2
+	p.soonest = max(p.soonest+air/2, now) + air/2
 	p.rest = air / 2
 	earliest := now
 	if p.share > maxShare { // no other sender would use the time that a late timer has left

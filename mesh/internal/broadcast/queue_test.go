@@ -63,3 +63,22 @@ func TestLateAnswersBehindAQueueCauseNoCheck(t *testing.T) {
 		}
 	}
 }
+
+// A full frame takes 15 s with its five copies. The other nodes' frames may all have gone before this node's last.
+func TestFlashDoesNotWaitForAnEstimatedQueueOfLongCopies(t *testing.T) {
+	for copies, waits := range map[int]bool{0: true, 5: false} {
+		s := settledUnit(t, 0, 1).all[0]
+		s.meter.adopt(50)
+		s.meter.copies = copies
+		now, frame := s.w.now, s.timing().frame
+		s.pacer.sent(now, frame, 4)
+		for range 4 {
+			s.pacer.heard(now, frame, time.Hour)
+		}
+		s.writeFlash(flashSize)
+		sendable := max(s.RadioFree(), s.dataDue(now))
+		if got := sendable > now+2*frame; got != waits {
+			t.Errorf("%d copies: FLASH goes after %v; want a wait for the others' frames: %t", copies, sendable-now, waits)
+		}
+	}
+}

@@ -185,7 +185,7 @@ func (e *Engine) dataDue(now Time) Time {
 		ready[class] = e.pacer.ready(class, rivals, yield, 4+4*senders)
 	}
 	ready[File] = max(ready[File], e.floorGap())
-	at, room := never, e.pacer.leaves-e.timing().frame/2
+	at, halfFrame := never, e.timing().frame/2
 	backlogged := e.backlogged(now)
 	for _, j := range e.out.jobs {
 		if j.Queue > e.lastClass(now) {
@@ -195,7 +195,7 @@ func (e *Engine) dataDue(now Time) Time {
 		gap := e.spacer.ready(j)
 		at = min(at, max(e.dueBesideLive(j), ready[j.Queue], gap))
 		if old := backlogged && j.asker != 0 && j.Queue > Urgent; j.express() && !old {
-			at = min(at, max(j.due, room, e.expressReady(j.Queue), gap))
+			at = min(at, max(j.due, e.lastFrameLeaves(j.Queue)-halfFrame, e.expressReady(j.Queue), gap))
 		}
 	}
 	return at
