@@ -48,6 +48,7 @@ type radioQueue struct {
 	spent *rate.Limiter // in microseconds of airtime; the tokens that it lacks are the backlog
 	yield time.Duration // how much longer the turns of other nodes can make that
 
+	waiting  int           // frames whose copies have not begun
 	heardAir time.Duration // airtime of the other nodes' copies, decaying over loadWindow
 	heardAt  time.Time
 }
@@ -98,12 +99,13 @@ func (q *radioQueue) sent(size, others int, now time.Time) {
 // expectedTurns is how long a copy is likely to wait for those of other nodes, where full copies are long.
 // There the radio drops the next copy before this node has heard that another is sending, so the wait
 // follows from the load that was heard earlier. That is only a part of the real one, since frames are lost.
+// Each frame that waits here cuts the result to a quarter: it may be a FLASH, which cannot overtake.
 func (q *radioQueue) expectedTurns(others int, now time.Time) time.Duration {
 	const turnsAtFullLoad, mostTurns = 3, 2
 	q.decay(others, now)
 	load := q.heardAir.Seconds() / q.loadWindow(others).Seconds()
 	turns := min(load*turnsAtFullLoad, mostTurns, float64(others))
-	return time.Duration(turns * float64(q.airtime(slowFullFrame)))
+	return time.Duration(turns*float64(q.airtime(slowFullFrame))) >> (2 * q.waiting)
 }
 
 // loadWindow is the time of four full frames with their copies.
@@ -211,6 +213,7 @@ func (f *fanout) sendCopy(b []byte, to netip.Addr) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.radio.waiting = len(f.queue)
 	f.radio.sent(len(b), len(f.members), time.Now())
 }
 

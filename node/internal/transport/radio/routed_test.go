@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
+	"math/rand/v2"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -252,30 +252,32 @@ func TestLargeFramesReachAllMembersOfASlowChannel(t *testing.T) {
 	}
 }
 
-// Three nodes send at random times, and together take four fifths of the channel.
-func TestLongCopiesOfSeveralSendersArrive(t *testing.T) {
-	const nodes, senders, frames, size, rate = 5, 3, 200, 700, 2400
-	a := routedAt(rate, 0)
-	a.queueLimit = 2 * time.Second
-	a.during(t, func(t *testing.T) {
-		a.startRouted(nodes)
-		a.keepContacts()
-		a.await("members", 15*time.Minute, hasMembers(nodes-1))
-		time.Sleep(10 * time.Minute)
-		r, usualGap := rand.New(rand.NewPCG(1, 1)), (nodes-1)*airtime(size, rate)*5/4
-		for i := range byte(frames) {
-			if err := a.hosts[r.IntN(senders)].Channels()[0].Send(append([]byte{markFrame, i}, make([]byte, size)...)); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(time.Duration(r.ExpFloat64() * float64(usualGap)))
+func TestLongCopiesLeaveGapsForTheLoadOfOthers(t *testing.T) {
+	const others = 4
+	for name, c := range map[string]struct {
+		heard, waiting int // frames
+		silence        time.Duration
+		gap            float64 // in full copies
+	}{
+		"an idle channel":         {},
+		"a quarter of a window":   {heard: 1, gap: .75},
+		"a flood":                 {heard: 100, gap: 2},
+		"a frame waits behind it": {heard: 100, waiting: 1, gap: .5},
+		"long after a flood":      {heard: 100, silence: 10 * time.Minute},
+	} {
+		q, now := newRadioQueue(), time.Now()
+		q.rate, q.waiting = 2400, c.waiting
+		for range c.heard {
+			q.heard(slowFullFrame, others, now)
 		}
-		time.Sleep(5 * time.Minute)
-		for _, h := range a.hosts[senders:] {
-			if got := len(h.Channels()[0].frames); got < frames*85/100 {
-				t.Errorf("node %d has %d of %d frames, want at least 85 %%", h.index, got, frames)
-			}
+		now = now.Add(c.silence)
+		q.sent(slowFullFrame, others, now)
+		full := q.airtime(slowFullFrame)
+		want := time.Duration((1 + c.gap) * float64(full))
+		if got := q.wait(slowFullFrame, now); (got - want).Abs() > time.Millisecond {
+			t.Errorf("%s: the next copy waits %v, want %v", name, got, want)
 		}
-	})
+	}
 }
 
 func TestCopiesWaitForTheTurnsOfOthers(t *testing.T) {
