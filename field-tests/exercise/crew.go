@@ -20,7 +20,6 @@ type crew struct {
 	lost    map[int]bool // by node
 	teams   []team
 	taks    map[*member]*takDevice
-	begun   time.Time // a position's latitude tells the time since then
 }
 
 type team struct {
@@ -29,7 +28,7 @@ type team struct {
 }
 
 func newCrew(ctx context.Context, p Company, f CompanyField) *crew {
-	return &crew{run: newRun(ctx, Plan{Nodes: p.Nodes, Seed: p.Seed}, f), plan: p, nets: f, lost: map[int]bool{}, taks: map[*member]*takDevice{}, begun: time.Now()}
+	return &crew{run: newRun(ctx, Plan{Nodes: p.Nodes, Seed: p.Seed}, f), plan: p, nets: f, lost: map[int]bool{}, taks: map[*member]*takDevice{}}
 }
 
 // everybody lists the people who are not revoked.

@@ -55,6 +55,7 @@ type Plan struct {
 	// Alarm makes the first message after power-on a FLASH.
 	Alarm bool
 	// Rest, if set, is how long nobody writes after the work. Its second half is measured.
+	// A rest that would overlap the admin's confirmations begins after them.
 	Rest time.Duration
 	// Trials follow the work.
 	Trials Trials
@@ -84,6 +85,7 @@ type run struct {
 	field   Field
 	members []*member // the last is the newcomer
 	room    string
+	begun   time.Time // a crew's positions tell the time since then by their latitude
 	tasks   sync.WaitGroup
 
 	mu   sync.Mutex
@@ -95,7 +97,7 @@ type run struct {
 }
 
 func newRun(ctx context.Context, p Plan, f Field) *run {
-	r := &run{Plan: p, ctx: ctx, field: f, rand: rand.New(rand.NewPCG(p.Seed, 0)), at: map[string]time.Time{}}
+	r := &run{Plan: p, ctx: ctx, field: f, begun: time.Now(), rand: rand.New(rand.NewPCG(p.Seed, 0)), at: map[string]time.Time{}}
 	for i := range p.Nodes + 1 {
 		r.members = append(r.members, newMember(f, i, Name(i)))
 	}
@@ -150,6 +152,9 @@ func (r *run) rest() float64 {
 		return 0
 	}
 	r.mark("rest")
+	if age := time.Since(r.begun); age+r.Rest > firstConfirmed { // those certificates are work, and are sent once
+		pause(r.ctx, untilConfirmed-age)
+	}
 	pause(r.ctx, r.Rest/2)
 	before := r.field.Airtime()
 	pause(r.ctx, r.Rest/2)

@@ -27,8 +27,10 @@ const (
 var Events = []Event{FirstMessage, Join, Revocation, LostNode, Renewal}
 
 const (
-	// untilConfirmed is a little more than the admin's node waits before it confirms the people who have
-	// joined, with a certificate for each: an hour, and up to ten minutes until its next check. The rooms
+	// firstConfirmed is how long the admin's node waits before it confirms the people who have joined,
+	// with a certificate for each.
+	firstConfirmed = time.Hour
+	// untilConfirmed adds a little more than the ten minutes until that node's next check. The rooms
 	// have made their spare key trees by then.
 	untilConfirmed = 73 * time.Minute
 	// keyLife is a little more than a room's key lasts.
