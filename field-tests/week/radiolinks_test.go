@@ -5,6 +5,9 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"outrider/field-tests/exercise"
 	"outrider/mesh/cla"
@@ -35,13 +38,18 @@ type radioLink struct {
 	cla.Link
 	info   cla.Info
 	stream *exercise.Stream
+
+	// The first frame stands in for the handshake of package p2p, and has its time to cross the channel.
+	handshake time.Duration
+	firstSend sync.Once
+	crossed   atomic.Bool
 }
 
 func newRadioLink(e *endpoint, inner cla.Link, channel *exercise.Channel, self, peer int) *radioLink {
 	addr := channel.Prefix(peer).Addr()
 	path := e.config.Path(addr)
 	profile := profileOn(path, e.config.Profile)
-	l := &radioLink{Link: inner, info: inner.Info()}
+	l := &radioLink{Link: inner, info: inner.Info(), handshake: profile.DialTimeout + profile.HelloTimeout}
 	l.info.Class, l.info.RateBps = profile.Class, profile.RateBps
 	l.info.Addr = netip.AddrPortFrom(addr, 7411).String()
 	l.stream = channel.Stream(self, peer, profile.Window, cmp.Or(profile.Silence, profile.WriteTimeout))
@@ -60,6 +68,7 @@ func profileOn(path p2p.Path, configured p2p.Profile) p2p.Profile {
 	p := p2p.ProfileOf(cla.Radio)
 	if path.RateBps >= 200_000 {
 		p = p2p.ProfileOf(cla.WiFi)
+		p.DialTimeout, p.HelloTimeout = time.Minute, time.Minute
 	}
 	p.RateBps = min(p.RateBps, cmp.Or(path.RateBps, p.RateBps))
 	return p
@@ -71,6 +80,7 @@ func (l *radioLink) forward() {
 	ctx := context.Background()
 	for {
 		frame, err := l.stream.Read(ctx)
+		l.crossed.Store(true)
 		if err != nil || l.Link.Send(ctx, frame) != nil {
 			return
 		}
@@ -82,10 +92,17 @@ func (l *radioLink) Info() cla.Info { return l.info }
 
 // Send implements cla.Link.
 func (l *radioLink) Send(ctx context.Context, frame []byte) error {
+	l.firstSend.Do(func() { time.AfterFunc(l.handshake, l.endUnlessCrossed) })
 	if err := l.stream.Write(ctx, frame); err != nil {
 		return cmp.Or(ctx.Err(), cla.ErrClosed)
 	}
 	return nil
+}
+
+func (l *radioLink) endUnlessCrossed() {
+	if !l.crossed.Load() {
+		l.stream.Close()
+	}
 }
 
 // Close implements cla.Link.
