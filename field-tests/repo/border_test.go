@@ -123,7 +123,7 @@ var borders = []struct {
 	{"software.sslmate.com/", []string{"atak", "atak/pki", "atak/enrol", "atak/feed", "field-tests/browser/tak", "node", "field-tests/atak", "field-tests/takclient"}, "key stores for TAK clients; node has it for tests only"},
 	{"google.golang.org/protobuf", []string{"atak/cot", "node/internal/transport/modem", "field-tests/modems"}, "the wire forms of TAK and Meshtastic; cot.Event and plain frames cross instead"},
 	{"golang.org/x/crypto/", []string{"mesh/identity", "mesh/identity/kdf", "mesh/envelope", stranger}, "cryptography in reviewed places only"},
-	{"filippo.io/mldsa", []string{"mesh/identity"}, "the post-quantum signature of the root record"},
+	{"filippo.io/mldsa", []string{"mesh/identity"}, "the post-quantum signature of the root record; crypto/mldsa is absent from the certified FIPS module"},
 	{"filippo.io/edwards25519", []string{"node/internal/identity/linking"}, "the proof of the password when a node is linked"},
 	{"github.com/pelletier/", []string{"node/config", "node/outrider/internal/setup"}, "settings and setup files are a struct everywhere else"},
 	{"github.com/spf13/", []string{"node/outrider/..."}, "the command line is the outermost layer"},

@@ -172,11 +172,11 @@ func fakeGo(t *testing.T, script string) string {
 
 func TestMissingOrOldGoIsNamedInOneLine(t *testing.T) {
 	for _, c := range []struct{ name, script, want string }{
-		{"none", "", "There is no Go here: install Go 1.26 or later from "},
-		{"old", "echo go version go1.19.8 linux/amd64", "Go 1.19 is too old: install Go 1.26 or later from "},
-		{"cannot fetch", `[ "$1" = env ] && echo go1.24.4; exit 1`, "Go 1.24.4 is too old: install Go 1.26 or later from "},
-		{"broken", "exit 1", "This Go does not say its version: install Go 1.26 or later from "},
-		{"the one", "echo go version go1.26.0 linux/amd64", ""},
+		{"none", "", "There is no Go here: install Go 1.27 or later from "},
+		{"old", "echo go version go1.19.8 linux/amd64", "Go 1.19 is too old: install Go 1.27 or later from "},
+		{"cannot fetch", `[ "$1" = env ] && echo go1.24.4; exit 1`, "Go 1.24.4 is too old: install Go 1.27 or later from "},
+		{"broken", "exit 1", "This Go does not say its version: install Go 1.27 or later from "},
+		{"the one", "echo go version go1.27.0 linux/amd64", ""},
 		{"later", "echo go version go1.30.1 linux/amd64", ""},
 		{"much later", "echo go version go2.0 linux/amd64", ""},
 	} {

@@ -2,55 +2,48 @@ package handbook
 
 import (
 	"html"
+	"slices"
 	"strings"
 	"sync"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/parser"
-	markup "github.com/yuin/goldmark/renderer/html"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	markup "github.com/yuin/goldmark/v2/renderer/html"
 )
 
-var markdown = sync.OnceValue(func() goldmark.Markdown {
-	return goldmark.New(
-		goldmark.WithExtensions(extension.Table),
-		goldmark.WithParserOptions(parser.WithAutoHeadingID()), // for links to sections
-		goldmark.WithRendererOptions(markup.WithXHTML()),
-	)
+var markdown = sync.OnceValue(func() parser.Parser {
+	return parser.New(parser.WithExtensions(extension.TableParser), parser.WithAutoHeadingID()) // ids for links to sections
 })
 
-func (p Page) parse() (ast.Node, source) {
-	src := []byte(p.text)
-	return markdown().Parser().Parse(text.NewReader(src)), src
+var renderer = sync.OnceValue(func() markup.Renderer {
+	return markup.New(markup.WithExtensions(extension.TableHTMLRenderer), markup.WithXHTML())
+})
+
+func parse(text string) (ast.Node, source) {
+	src := []byte(text)
+	return markdown().Parse(src), src
 }
 
 // source is the Markdown that the nodes of a syntax tree point into.
 type source []byte
 
-func (s source) lines(n ast.Node) (out []string) {
-	for i := range n.Lines().Len() {
-		line := n.Lines().At(i)
-		out = append(out, strings.TrimRight(string(line.Value(s)), "\n"))
+func (s source) lines(n *ast.CodeBlock) (out []string) {
+	for line := range strings.Lines(n.Value.Str(s)) {
+		out = append(out, strings.TrimRight(line, "\n"))
 	}
 	return out
 }
 
-func children(n ast.Node) (all []ast.Node) {
-	for c := n.FirstChild(); c != nil; c = c.NextSibling() {
-		all = append(all, c)
-	}
-	return all
-}
+func children(n ast.Node) []ast.Node { return slices.Collect(n.Children()) }
 
 // HTML is the page's body for a browser.
 func (p Page) HTML() string {
-	src := pageLink.ReplaceAllString(p.text, "[$1](/handbook/$2$3)")
-	src = strings.ReplaceAll(src, "](pictures/", "](/handbook/pictures/")
+	text := pageLink.ReplaceAllString(p.text, "[$1](/handbook/$2$3)")
+	doc, src := parse(strings.ReplaceAll(text, "](pictures/", "](/handbook/pictures/"))
 	var b strings.Builder
 	b.WriteString("<h1>" + html.EscapeString(p.Title) + "</h1>\n")
-	_ = markdown().Convert([]byte(src), &b) // fails only if the writer does
+	_ = renderer().Render(&b, src, doc) // fails only if the writer does
 	return b.String()
 }
 
@@ -62,15 +55,11 @@ type Block struct {
 
 // Blocks splits a page into blocks. Headings and tables count as text.
 func (p Page) Blocks() (out []Block) {
-	doc, src := p.parse()
+	doc, src := parse(p.text)
 	for _, n := range children(doc) {
 		switch n := n.(type) {
-		case *ast.FencedCodeBlock:
-			b := Block{Lines: src.lines(n)}
-			if n.Info != nil {
-				b.Kind = string(n.Info.Value(src))
-			}
-			out = append(out, b)
+		case *ast.CodeBlock:
+			out = append(out, Block{n.Info.Value(src), src.lines(n)})
 		case *ast.List:
 			kind := "item"
 			if n.IsOrdered() {

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/yuin/goldmark/ast"
-	table "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/v2/ast"
+	table "github.com/yuin/goldmark/v2/extension/ast"
 )
 
 const columns = 80
 
 // Text is the page for a terminal: wrapped, without pictures, and with help commands for links.
 func (p Page) Text() string {
-	doc, src := p.parse()
+	doc, src := parse(p.text)
 	parts := []string{p.Title}
 	for _, n := range children(doc) {
 		if lines := src.block(n); len(lines) > 0 {
@@ -29,7 +29,7 @@ func (s source) block(n ast.Node) (lines []string) {
 	case *ast.Heading:
 		title := s.inline(n)
 		return []string{title, strings.Repeat("-", utf8.RuneCountInString(title))}
-	case *ast.FencedCodeBlock, *ast.CodeBlock:
+	case *ast.CodeBlock:
 		for _, line := range s.lines(n) {
 			lines = append(lines, "    "+line)
 		}
@@ -51,10 +51,14 @@ func (s source) block(n ast.Node) (lines []string) {
 
 // table prints each row as a list entry, because most tables are wider than a terminal.
 func (s source) table(n ast.Node) (lines []string) {
-	rows := children(n)
-	heads := children(rows[0])
-	if len(heads) > 2 {
-		rows = rows[1:] // each cell gets its heading instead
+	header := n.FirstChild()
+	heads := children(header)
+	var rows []ast.Node
+	if len(heads) <= 2 { // otherwise each cell gets its heading
+		rows = append(rows, header)
+	}
+	if body := header.NextSibling(); body != nil {
+		rows = append(rows, children(body)...)
 	}
 	for _, row := range rows {
 		cells := children(row)
@@ -76,14 +80,14 @@ func (s source) inline(parent ast.Node) string {
 		switch n := n.(type) {
 		case *ast.Image:
 		case *ast.Text:
-			b.Write(n.Value(s))
+			b.WriteString(n.Value.Value(s))
 			if n.SoftLineBreak() {
 				b.WriteByte(' ')
 			}
 		case *ast.CodeSpan:
-			b.WriteString("`" + s.inline(n) + "`")
+			b.WriteString("`" + n.Value.Value(s) + "`")
 		case *ast.Link:
-			topic, _, _ := strings.Cut(string(n.Destination), ".md")
+			topic, _, _ := strings.Cut(n.Destination.Value(s), ".md")
 			fmt.Fprintf(&b, "%s (`outrider help %s`)", s.inline(n), topic)
 		default:
 			b.WriteString(s.inline(n))
