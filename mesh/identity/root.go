@@ -158,7 +158,7 @@ func CheckNetworkName(name string) error {
 		return fmt.Errorf("identity: a network's name must have 1 to %d bytes of UTF-8: %w", MaxNetworkName, ErrMalformed)
 	}
 	for i, r := range name {
-		if !unicode.IsGraphic(r) || unicode.IsSpace(r) && (r != ' ' || i == 0 || i == len(name)-1) {
+		if !IsGraphic(r) || unicode.IsSpace(r) && (r != ' ' || i == 0 || i == len(name)-1) {
 			return fmt.Errorf("identity: a network's name must be printable, without spaces around it: %w", ErrMalformed)
 		}
 	}

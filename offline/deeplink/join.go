@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"outrider/mesh/identity"
@@ -201,7 +200,7 @@ func (j Join) check() error {
 	if err := identity.CheckNetworkName(j.Name); err != nil {
 		return fmt.Errorf("%v: %w", err, ErrDamaged)
 	}
-	if len(j.User) > MaxUser || !utf8.ValidString(j.User) || strings.ContainsFunc(j.User, func(r rune) bool { return !unicode.IsGraphic(r) }) {
+	if len(j.User) > MaxUser || !utf8.ValidString(j.User) || strings.ContainsFunc(j.User, func(r rune) bool { return !identity.IsGraphic(r) }) {
 		return fmt.Errorf("user's name is not printable, or longer than %d bytes: %w", MaxUser, ErrDamaged)
 	}
 	if j.Admin.Class != identity.ClassAdmin || j.Delegate.Class != identity.ClassDelegate ||

@@ -3,7 +3,6 @@ package roster
 import (
 	"bytes"
 	"fmt"
-	"unicode"
 	"unicode/utf8"
 
 	"outrider/mesh/identity"
@@ -89,7 +88,7 @@ func checkName(name string) error {
 		return fmt.Errorf("a display name must have 1 to %d bytes of UTF-8, without spaces around it: %w", MaxName, identity.ErrMalformed)
 	}
 	for _, c := range name {
-		if !unicode.IsGraphic(c) {
+		if !identity.IsGraphic(c) {
 			return fmt.Errorf("a display name must be printable: %w", identity.ErrMalformed)
 		}
 	}

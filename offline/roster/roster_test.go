@@ -425,7 +425,7 @@ func TestProfiles(t *testing.T) {
 	if name() != "Alice 2" {
 		t.Errorf("highest number: %q", name())
 	}
-	for _, bad := range []string{"", strings.Repeat("x", 65), " x", "x\n", "a\x00b", "\xff", "a\u202eb", "a\u200bb"} {
+	for _, bad := range []string{"", strings.Repeat("x", 65), " x", "x\n", "a\x00b", "\xff", "a\u202eb", "a\u200bb", "Unicode 16 \U0001fae9"} {
 		if _, err := Profile(n.root.ID(), alice.id, bad, 1, alice.device); !errors.Is(err, identity.ErrMalformed) {
 			t.Errorf("%q is a name: %v", bad, err)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"outrider/mesh/blob"
@@ -187,7 +186,7 @@ func (o Order) valid() bool {
 
 // GoodName reports whether s is a valid node name. The empty name is valid, and removes a name.
 func GoodName(s string) bool {
-	return len(s) <= MaxName && utf8.ValidString(s) && s == strings.TrimSpace(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsGraphic(r) })
+	return len(s) <= MaxName && utf8.ValidString(s) && s == strings.TrimSpace(s) && !strings.ContainsFunc(s, func(r rune) bool { return !identity.IsGraphic(r) })
 }
 
 // ID returns the hash of the signed order.
