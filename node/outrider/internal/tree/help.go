@@ -25,11 +25,11 @@ Commands:{{range .Commands}}{{if .IsAvailableCommand}}
 {{- if .HasAvailableLocalFlags}}
 
 Flags:
-{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}
+{{flagUsages .LocalFlags | trimTrailingWhitespaces}}{{end}}
 {{- if .HasAvailableInheritedFlags}}
 
 Global flags:
-{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}
+{{flagUsages .InheritedFlags | trimTrailingWhitespaces}}{{end}}
 {{- with index .Annotations "exit-codes"}}
 
 Exit codes: {{.}} (see outrider exit-codes){{end}}
