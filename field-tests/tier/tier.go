@@ -30,7 +30,7 @@ func Slow(tb testing.TB) {
 	}
 }
 
-// Needs skips the test in `make test`, which installs only git, iproute2 and Node.
+// Needs skips the test in `make test`, which needs only git, iproute2 and Node.js.
 // The result does not depend on whether the program is installed.
 func Needs(tb testing.TB, program string) {
 	tb.Helper()

@@ -18,6 +18,6 @@ func TestKeysOfAGroup(t *testing.T) {
 		}
 	}
 	if out, err := exec.CommandContext(t.Context(), "node", tests).CombinedOutput(); err != nil {
-		t.Fatalf("node %s: %v (it needs Node.js 20 or later: apt-get install nodejs)\n%s", tests, err, out)
+		t.Fatalf("node %s: %v (it needs Node.js 26 or later, from https://nodejs.org)\n%s", tests, err, out)
 	}
 }

@@ -15,6 +15,6 @@ func TestTheFileOfAVoiceNote(t *testing.T) {
 		}
 	}
 	if out, err := exec.CommandContext(t.Context(), "node", tests).CombinedOutput(); err != nil {
-		t.Fatalf("node %s: %v (install it with: apt-get install nodejs)\n%s", tests, err, out)
+		t.Fatalf("node %s: %v (it needs Node.js 26 or later, from https://nodejs.org)\n%s", tests, err, out)
 	}
 }
