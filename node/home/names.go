@@ -110,7 +110,8 @@ func CheckName(name string) error {
 		return fmt.Errorf("home: the user name %s reads as an identifier, and would be taken for one; choose another", name)
 	}
 	for _, r := range name {
-		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r) && !strings.ContainsRune(" .-_'", r) {
+		allowed := unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) || strings.ContainsRune(" .-_'", r)
+		if !allowed || !identity.IsGraphic(r) {
 			return fmt.Errorf("home: the user name holds %U, use letters, digits, spaces and .-_'", r)
 		}
 	}

@@ -21,6 +21,7 @@ func TestCheckName(t *testing.T) {
 		{strings.Repeat("a", 26), "reads as an identifier"}, {strings.Repeat("a", 25), ""}, {strings.Repeat("a", 27), ""},
 		{"a\nb", "U+000A"}, {"a\x00b", "U+0000"}, {"a\x1b[2Jb", "U+001B"}, {"<b>", "U+003C"}, {"../x", "U+002F"},
 		{"a\u202eb", "U+202E"}, {"a\u200bb", "U+200B"}, {"a\xffb", "U+FFFD"}, {"a@b", "U+0040"},
+		{"a\U0002ebf0", "U+2EBF0"}, // a letter after Unicode 15.0
 	} {
 		err := CheckName(c.name)
 		switch {

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/net/idna"
 
+	"outrider/mesh/identity"
 	"outrider/offline/policy"
 	"outrider/offline/typed"
 )
@@ -27,7 +28,7 @@ func GroupName(text string) string {
 		return plain
 	}
 	words := strings.Join(strings.FieldsFunc(latin.Replace(string(typed.Fold(text))), func(r rune) bool {
-		return !unicode.In(r, unicode.L, unicode.N, unicode.M)
+		return !unicode.In(r, unicode.L, unicode.N, unicode.M) || !identity.IsGraphic(r)
 	}), "-")
 	name, err := idna.Punycode.ToASCII(words)
 	if words == "" || err == nil && policy.CheckName(name) == nil {

@@ -145,6 +145,12 @@ func TestThePreviewSaysHowAListWasRead(t *testing.T) {
 	}
 }
 
+func TestALetterAfterUnicode15SeparatesTheWordsOfAGroup(t *testing.T) {
+	if got := GroupName("north\U0002ebf0gate"); got != "north-gate" {
+		t.Errorf("%q, want north-gate, as in release 4", got)
+	}
+}
+
 func FuzzGroupName(f *testing.F) {
 	for _, text := range []string{"a-1", "الاستطلاع", "चिकित्सा दल", strings.Repeat("Ελλάδα ", 9)} {
 		f.Add(text)

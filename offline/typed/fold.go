@@ -8,14 +8,32 @@ import (
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
+
+	"outrider/mesh/identity"
 )
 
 // Fold makes texts equal that differ in case, accents or width. Archive indexes
-// and group names depend on its result.
+// and group names depend on its result, so it leaves characters after Unicode 15.0 as they are.
 func Fold(text string) []byte {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return bytes.ToLower([]byte(text))
 	}
+	folded := make([]byte, 0, len(text))
+	for {
+		at := strings.IndexFunc(text, afterUnicode15)
+		if at < 0 {
+			return append(folded, fold(text)...)
+		}
+		_, size := utf8.DecodeRuneInString(text[at:])
+		folded = append(folded, fold(text[:at])...)
+		folded = append(folded, text[at:at+size]...)
+		text = text[at+size:]
+	}
+}
+
+func afterUnicode15(r rune) bool { return !identity.IsGraphic(r) && unicode.IsGraphic(r) }
+
+func fold(text string) []byte {
 	apart := norm.NFKD.Bytes(cases.Fold().Bytes(norm.NFKD.Bytes([]byte(text))))
 	return norm.NFC.Bytes(bytes.Map(baseLetter, apart))
 }
