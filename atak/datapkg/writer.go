@@ -14,8 +14,8 @@ import (
 	"outrider/mesh/memory"
 )
 
-// A Writer streams a package of files of any size and name. The same files give the same bytes, so
-// a client recognises a package that it is offered twice.
+// A Writer streams a package of files of any size and name. The same files give the same bytes within
+// one release, so a client recognises a package that it is offered twice.
 type Writer struct {
 	z       *zip.Writer
 	entries []entryXML

@@ -39,7 +39,7 @@ type radioLink struct {
 	info   cla.Info
 	stream *exercise.Stream
 
-	// The first frame stands in for the handshake of package p2p, and has its time to cross the channel.
+	// The first frame stands in for the handshake of package p2p, and has the dialler's whole time for that.
 	handshake time.Duration
 	firstSend sync.Once
 	crossed   atomic.Bool

@@ -184,7 +184,7 @@ func newAsset(name string, data []byte, cache string) (*asset, error) {
 	return a, nil
 }
 
-// writers are used again: each takes 800 KB.
+// writers are used again: each takes about 1 MB.
 var writers = sync.Pool{New: func() any {
 	w, _ := gzip.NewWriterLevel(nil, gzip.BestCompression) // a level that there is
 	return w
