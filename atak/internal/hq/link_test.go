@@ -125,6 +125,7 @@ func TestAMemberWhoseCallsignIsTakenIsAFault(t *testing.T) {
 		earlier := newDevice(t, s, func(cot.Event) {})
 		earlier.send(presenceEvent(party{"ANDROID-a", alice.Callsign}, cot.Event{}))
 		earlier.Close()
+		synctest.Wait() // for the server to record the callsign
 		n, hq := newNode(t, s, "tower"), newCommand(t, s)
 		hq.stay(2 * moment)
 		expectStatus(t, n, Status{Answers: true, Connected: true, Members: 2, Online: 2, Contacts: 1, Fault: "announcements of 1 of the users"})
