@@ -115,7 +115,15 @@ func spell(t types.Type) string {
 			parts = append(parts, spell(v.Type()))
 		}
 		return strings.Join(parts, ", ")
+	case *types.Interface:
+		if t.Empty() {
+			return "any"
+		}
+		return types.TypeString(t, shortPath)
 	case *types.Named:
+		if t.String() == "encoding/json/jsontext.Value" {
+			return "encoding/json.RawMessage" // an alias since Go 1.27, and a type of its own in the records of releases
+		}
 		name, _, _ := strings.Cut(types.TypeString(t, shortPath), "[")
 		var args []string
 		for arg := range t.TypeArgs().Types() {

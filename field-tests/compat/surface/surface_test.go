@@ -85,7 +85,7 @@ func moduleOf(t *testing.T, source string) *module {
 	t.Helper()
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "p"), 0o755))
-	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module outrider\ngo 1.26\n"), 0o644))
+	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module outrider\ngo 1.27\n"), 0o644))
 	must(t, os.WriteFile(filepath.Join(dir, "p", "p.go"), []byte("package p\n"+source), 0o644))
 	m, err := loadModule(dir)
 	must(t, err)
