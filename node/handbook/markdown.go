@@ -13,11 +13,11 @@ import (
 )
 
 var markdown = sync.OnceValue(func() parser.Parser {
-	return parser.New(parser.WithExtensions(extension.TableParser), parser.WithAutoHeadingID()) // ids for links to sections
+	return parser.New(parser.WithExtensions(extension.NewTableParser()), parser.WithAutoHeadingID()) // ids for links to sections
 })
 
 var renderer = sync.OnceValue(func() markup.Renderer {
-	return markup.New(markup.WithExtensions(extension.TableHTMLRenderer), markup.WithXHTML())
+	return markup.New(markup.WithExtensions(extension.NewTableHTMLRenderer()), markup.WithXHTML())
 })
 
 func parse(text string) (ast.Node, source) {
