@@ -65,13 +65,15 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 	return out
 }
 
-// readersTellFetches reports whether all recipients' devices say when a client has fetched r.
+// readersTellFetches reports whether the recipients' devices for which r is encrypted say when a
+// client has fetched it. A further device, whose prekeys may still be on their way, does not count.
 func (ob *outbox) readersTellFetches(r *history.Record) bool {
 	for _, d := range r.Devices {
 		if d.Own || d.ID.IsZero() || ob.tellsFetches[d.ID] {
 			continue
 		}
-		if !ob.Cfg.Roster.Understands(recipientOf(r, d), uint64(content.KindFetched)) {
+		device, _ := ob.Cfg.Roster.Device(d.ID) // a Roster written for release 4 leaves TellsFetches unset
+		if !device.TellsFetches && !ob.Cfg.Roster.Understands(recipientOf(r, d), uint64(content.KindFetched)) {
 			return false
 		}
 		ob.tellsFetches[d.ID] = true

@@ -614,7 +614,15 @@ func (r roster) view(d *device) chat.Device {
 	if d.user == r.n.keyless {
 		return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Chain: d.keys.Chain}
 	}
-	return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain, Node: d.stated, PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio))}
+	return chat.Device{
+		ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain, Node: d.stated,
+		PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio)), TellsFetches: r.tellsFetches(d),
+	}
+}
+
+// tellsFetches is false until the device's prekeys are there, with which it announces that.
+func (r roster) tellsFetches(d *device) bool {
+	return !d.user.noFetched && !d.user.old && !d.user.lacks.Has(uint64(content.KindFetched)) && len(r.n.w.prekeys[d.id]) > 0
 }
 
 func (r roster) Authentic(c identity.Chain) bool { return c.Authenticate(r.n.w.root) == nil }
@@ -629,8 +637,8 @@ func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	known := len(r.Devices(id)) > 0
 	r.n.w.mu.Lock()
 	defer r.n.w.mu.Unlock()
-	if r.n.w.users[id] != nil && r.n.w.users[id].noFetched && kind == uint64(content.KindFetched) {
-		return false
+	if known && kind == uint64(content.KindFetched) {
+		return !slices.ContainsFunc(r.n.w.users[id].devices, func(d *device) bool { return !d.dead && !r.tellsFetches(d) })
 	}
 	return known && !r.n.w.users[id].lacks.Has(kind) && (!r.n.w.users[id].old || identity.FirstKinds.Has(kind))
 }

@@ -78,6 +78,23 @@ func TestMailFollowsThePerson(t *testing.T) {
 	}
 }
 
+func TestMailFollowsToADeviceWhosePrekeysComeAfterItsCertificate(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		visited := p.world.node("charlie").up()
+		visited.change(func() { visited.uncertified = true })
+		next := p.device(p.bob, visited)
+		next.unlock()
+		order := p.da.text(p.bob, "at six")
+		p.settle()
+		p.da.wantState(order.ID, chat.StateDelivered)
+
+		visited.change(func() { visited.uncertified = false })
+		p.nodes = append(p.nodes, visited)
+		p.exchange(2 * time.Minute)
+		next.wantTexts(p.alice, "at six")
+	})
+}
+
 func TestTheSenderIsAskedBeforeANewKeyGetsMail(t *testing.T) {
 	for name, prepare := range map[string]func(p *pair, d *chat.Draft){
 		"hardened": func(p *pair, _ *chat.Draft) { p.a.rule(p.alice, chat.Policy{Hardened: true}) },

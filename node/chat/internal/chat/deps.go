@@ -304,8 +304,9 @@ type Device struct {
 	Ends    time.Time               // of its certificate; zero: not known
 	Chain   identity.Chain
 
-	PacketRadio bool            // it says that its node has one
-	Node        identity.NodeID // that it states as its host; zero: none
+	PacketRadio  bool            // it says that its node has one
+	TellsFetches bool            // it says that it reports when a client has a message
+	Node         identity.NodeID // that it states as its host; zero: none
 }
 
 // LastResort is the known prekey with number 0, nil if there is none.
