@@ -34,7 +34,7 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 			value = watchedToKeep
 			keep = append(keep, t)
 		}
-		if have[t] == "" {
+		if !slices.Contains(ep.Watched.By(t), ep.User) { // stored tags too: Load skips those of a former visitor
 			add = append(add, t)
 		}
 		if have[t] != value {

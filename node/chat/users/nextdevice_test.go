@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -531,5 +532,24 @@ func TestNoticesAreDeferredAndRevealNoHiddenReading(t *testing.T) {
 				t.Errorf("notice from %s = %v, want %v", q.users[d.User].name, d.Served, want)
 			}
 		}
+	})
+}
+
+// Accounts.Users leaves out a visitor whose visit has ended, so the node starts without their tags.
+func TestAFormerVisitorWhoReturnsAfterARestartGetsMail(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		p.da.text(p.bob, "first visit")
+		p.settle()
+		p.b.down()
+		hosted := p.b.hosted
+		p.change(func() { p.b.hosted = nil })
+		p.b.up()
+		synctest.Wait()
+
+		p.change(func() { p.b.hosted = hosted })
+		p.db.unlock()
+		p.da.text(p.bob, "second visit")
+		p.settle()
+		p.db.wantTexts(p.alice, "first visit", "second visit")
 	})
 }
