@@ -26,7 +26,7 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 		have[identity.Tag([]byte(p.Key[len(ep.User):]))] = string(p.Value)
 	}
 	var ops []chat.Op
-	var add, remove, keep []identity.Tag
+	var add, skipped, remove, keep []identity.Tag
 	kept := ep.archiveTags()
 	for _, t := range want {
 		value := watchedTag
@@ -34,8 +34,10 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 			value = watchedToKeep
 			keep = append(keep, t)
 		}
-		if !slices.Contains(ep.Watched.By(t), ep.User) { // stored tags too: Load skips those of a former visitor
+		if have[t] == "" {
 			add = append(add, t)
+		} else if !slices.Contains(ep.Watched.By(t), ep.User) { // Watched.Load may skip a former visitor
+			skipped = append(skipped, t)
 		}
 		if have[t] != value {
 			ops = append(ops, chat.PutKV{Bucket: BucketWatch, Key: WatchKey(ep.User, t), Value: []byte(value)})
@@ -46,13 +48,14 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 		remove = append(remove, t)
 		ops = append(ops, chat.DeleteKV{Bucket: BucketWatch, Key: WatchKey(ep.User, t)})
 	}
+	// The agent must know the archive's tags before Change announces them to neighbours.
+	ep.Watched.watchForArchive(keep)
+	ep.Watched.Change(ep.User, skipped, nil) // also if the disk is full
 	for part := range history.Commits(ops) {
 		if err := ep.hist.Writer.Commit(ctx, part...); err != nil {
 			return fmt.Errorf("write watched tags: %w", err)
 		}
 	}
-	// The agent must know the archive's tags before Change announces them to neighbours.
-	ep.Watched.watchForArchive(keep)
 	ep.Watched.Change(ep.User, add, remove)
 	return nil
 }
@@ -132,5 +135,6 @@ func (ep *Epochs) Retag(ctx context.Context, keys [][32]byte) {
 func (ep *Epochs) Redeliver() {
 	tags := ep.Ring.Tags()
 	ep.Cfg.Agent.Watch(nil, tags)
+	ep.Watched.watchForArchive(ep.Ring.ReaderTags()) // the agent has forgotten that with the tags
 	ep.Cfg.Agent.Watch(tags, nil)
 }
