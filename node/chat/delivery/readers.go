@@ -7,6 +7,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // readers returns the entries of r.Devices after an encryption in epoch e (the period of one key).
@@ -66,14 +67,13 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 }
 
 // readersTellFetches reports whether the recipients' devices for which r is encrypted say when a
-// client has fetched it. A further device, whose prekeys may still be on their way, does not count.
+// client has fetched it.
 func (ob *outbox) readersTellFetches(r *history.Record) bool {
 	for _, d := range r.Devices {
 		if d.Own || d.ID.IsZero() || ob.tellsFetches[d.ID] {
 			continue
 		}
-		device, _ := ob.Cfg.Roster.Device(d.ID) // a Roster written for release 4 leaves TellsFetches unset
-		if !device.TellsFetches && !ob.Cfg.Roster.Understands(recipientOf(r, d), uint64(content.KindFetched)) {
+		if !chat.DeviceUnderstands(ob.Cfg.Roster, recipientOf(r, d), d.ID, uint64(content.KindFetched)) {
 			return false
 		}
 		ob.tellsFetches[d.ID] = true

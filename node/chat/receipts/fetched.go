@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // rideTime is how long the news that a client has fetched a message waits for a receipt to
@@ -86,7 +87,9 @@ func (rc *Receipts) endRides(now time.Duration) {
 // Earlier releases skip them in a single tally, but could not verify a joint one.
 func (ts *tallies) adapt(tally *content.Tally, info envelope.EpochInfo, alone bool) bool {
 	first := slices.IndexFunc(tally.Ticks, func(m content.Tick) bool { return m.Kind == content.KindFetched }) // they sort last
-	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.KindFetched)) }
+	old := func(m envelope.Member) bool {
+		return !chat.DeviceUnderstands(ts.Cfg.Roster, m.User, m.Device, uint64(content.KindFetched))
+	}
 	switch {
 	case first < 0:
 	case !slices.ContainsFunc(info.Members, old):

@@ -616,13 +616,21 @@ func (r roster) view(d *device) chat.Device {
 	}
 	return chat.Device{
 		ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain, Node: d.stated,
-		PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio)), TellsFetches: r.tellsFetches(d),
+		PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio)), Kinds: r.kindsOf(d),
 	}
 }
 
-// tellsFetches is false until the device's prekeys are there, with which it announces that.
-func (r roster) tellsFetches(d *device) bool {
-	return !d.user.noFetched && !d.user.old && !d.user.lacks.Has(uint64(content.KindFetched)) && len(r.n.w.prekeys[d.id]) > 0
+// kindsOf returns those of release 1 until the device's prekeys are there, and then the two that are judged for each device.
+func (r roster) kindsOf(d *device) (kinds identity.Kinds) {
+	if d.user.old || len(r.n.w.prekeys[d.id]) == 0 {
+		return identity.FirstKinds
+	}
+	for _, kind := range []uint64{uint64(content.KindFetched), uint64(content.KindReports)} {
+		if !d.user.lacks.Has(kind) && (!d.user.noFetched || kind != uint64(content.KindFetched)) {
+			kinds = kinds.With(kind)
+		}
+	}
+	return kinds
 }
 
 func (r roster) Authentic(c identity.Chain) bool { return c.Authenticate(r.n.w.root) == nil }
@@ -637,8 +645,8 @@ func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	known := len(r.Devices(id)) > 0
 	r.n.w.mu.Lock()
 	defer r.n.w.mu.Unlock()
-	if known && kind == uint64(content.KindFetched) {
-		return !slices.ContainsFunc(r.n.w.users[id].devices, func(d *device) bool { return !d.dead && !r.tellsFetches(d) })
+	if known && (kind == uint64(content.KindFetched) || kind == uint64(content.KindReports)) {
+		return !slices.ContainsFunc(r.n.w.users[id].devices, func(d *device) bool { return !d.dead && !r.kindsOf(d).Has(kind) })
 	}
 	return known && !r.n.w.users[id].lacks.Has(kind) && (!r.n.w.users[id].old || identity.FirstKinds.Has(kind))
 }

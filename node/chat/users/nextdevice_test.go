@@ -79,12 +79,19 @@ func TestMailFollowsThePerson(t *testing.T) {
 	}
 }
 
+// withoutPrekeys gives a user a further device, whose prekeys cannot be published yet.
+func (w *world) withoutPrekeys(u *user) *device {
+	visited := w.node("visited").up()
+	visited.change(func() { visited.uncertified = true })
+	d := w.device(u, visited)
+	d.unlock()
+	return d
+}
+
 func TestMailFollowsToADeviceWhosePrekeysComeAfterItsCertificate(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
-		visited := p.world.node("charlie").up()
-		visited.change(func() { visited.uncertified = true })
-		next := p.device(p.bob, visited)
-		next.unlock()
+		next := p.withoutPrekeys(p.bob)
+		visited := next.node
 		order := p.da.text(p.bob, "at six")
 		p.settle()
 		p.da.wantState(order.ID, chat.StateDelivered)
@@ -535,7 +542,7 @@ func TestNoticesAreDeferredAndRevealNoHiddenReading(t *testing.T) {
 	})
 }
 
-// Accounts.Users leaves out a visitor whose visit has ended, so the node starts without their tags.
+// Accounts.Users leaves out a visitor whose visit has ended, so the node may start without their tags.
 func TestAFormerVisitorWhoReturnsAfterARestartGetsMail(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		p.da.text(p.bob, "first visit")

@@ -202,10 +202,13 @@ func (rs *Reports) archive(ctx context.Context, from envelope.Reporter, r envelo
 func (rs *Reports) devices(users ...identity.UserID) (out []chat.Device, outdated bool) {
 	for _, u := range users {
 		devices := rs.cfg.Roster.Devices(u)
-		if rs.cfg.Roster.Understands(u, uint64(content.KindReports)) {
-			out = append(out, devices...)
-		} else if slices.ContainsFunc(devices, func(d chat.Device) bool { return len(d.Prekeys) > 0 }) {
+		needsUpdate := func(d chat.Device) bool {
+			return len(d.Prekeys) > 0 && !chat.DeviceUnderstands(rs.cfg.Roster, u, d.ID, uint64(content.KindReports))
+		}
+		if slices.ContainsFunc(devices, needsUpdate) {
 			outdated = true
+		} else {
+			out = append(out, devices...)
 		}
 	}
 	return out, outdated

@@ -36,6 +36,16 @@ func wantAlarms(t *testing.T, d *device, want int) []chat.Item {
 	return got
 }
 
+func TestAnAlarmReachesAReaderWhoseNewDeviceLacksPrekeys(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		p.withoutPrekeys(p.bob)
+		if err := trackerOf(t, p.da)(identity.Conversation{}, nil, 1); err != nil {
+			t.Error(err)
+		}
+		wantAlarms(t, p.db, 1)
+	})
+}
+
 func TestReportsArriveAndAreArchived(t *testing.T) {
 	archived(t, func(t *testing.T, p *pair, dk *device) {
 		p.nameEverywhere(dk.user)

@@ -79,7 +79,7 @@ func (p People) Device(id identity.DeviceID) (chat.Device, bool) {
 
 func chatDevice(d roster.Device) chat.Device {
 	out := chat.Device{ID: d.ID, User: d.User, Key: d.Key, Chain: d.Chain, Node: d.Node, PacketRadio: d.Kinds.Has(uint64(content.KindPacketRadio))}
-	out.TellsFetches = d.Kinds.Has(uint64(content.KindFetched))
+	out.Kinds = d.Kinds
 	if len(d.Chain) > 0 {
 		out.Ends = d.Chain.Leaf().NotAfter
 	}

@@ -304,9 +304,19 @@ type Device struct {
 	Ends    time.Time               // of its certificate; zero: not known
 	Chain   identity.Chain
 
-	PacketRadio  bool            // it says that its node has one
-	TellsFetches bool            // it says that it reports when a client has a message
-	Node         identity.NodeID // that it states as its host; zero: none
+	PacketRadio bool            // it says that its node has one
+	Kinds       identity.Kinds  // of content that it has announced with its prekeys; zero: not known
+	Node        identity.NodeID // that it states as its host; zero: none
+}
+
+// DeviceUnderstands reports whether one device of a user understands a kind of content. Roster.Understands
+// alone is false while any other device of that user has a certificate and no prekeys yet.
+func DeviceUnderstands(r Roster, user identity.UserID, device identity.DeviceID, kind uint64) bool {
+	if r.Understands(user, kind) {
+		return true
+	}
+	d, _ := r.Device(device)
+	return d.Kinds.Has(kind)
 }
 
 // LastResort is the known prekey with number 0, nil if there is none.
