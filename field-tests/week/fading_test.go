@@ -17,6 +17,9 @@ import (
 const (
 	columnNodes = 6
 	liveWithin  = 2 * time.Second // speech that takes longer is not live
+	// untilGraded is how long the grades need to follow the stretch. At a beacon a second, a link that
+	// delivers half its frames is still graded good after 45 s in one case of ten, and after 90 s in one of 750.
+	untilGraded = 90 * time.Second
 	// nominalRange is the distance, in metres, at which the mean power is just enough for a receiver.
 	// It is that of 802.11b at 20 dBm, with 40 dB of loss in the first metre and a threshold of -92 dBm.
 	nominalRange = 251
@@ -96,7 +99,7 @@ func playColumn(t *testing.T, c column, seed uint64) {
 		pages := u.listen(room, net.nodes)
 		u.meet(pages, len(pages))
 		c.stretch(net, seed)
-		time.Sleep(45 * time.Second)
+		time.Sleep(untilGraded)
 
 		var spurts []exercise.Spurt
 		load := u.load(func() {
