@@ -34,8 +34,8 @@ type (
 		from  identity.NodeID
 		head  frame.Head
 		token Token
-		rate  int64 // of the channel, in bytes per second
-		spare bool  // its file has no reader behind the channel
+		on    files.Channel
+		spare bool // its file has no reader behind the channel
 	}
 	channelCustody struct {
 		by    identity.NodeID
@@ -156,7 +156,7 @@ func (m *Machine) fromChannel(in Input) {
 			m.files.Relay(in.key)
 		}
 	case channelPiece:
-		m.files.HeardOnChannel(in.Root, in.rate)
+		m.files.HeardOnChannel(in.Root, in.on)
 		m.files.StorePiece(in.Piece, in.from, in.sole, in.token)
 	case channelCustody:
 		if e := byKey(m.idx, in.key); e != nil && e.State == index.Held && e.Is(index.FlagOwn) {
@@ -192,8 +192,8 @@ func (m *Machine) heardBundle(in channelBundle) {
 	linked := m.links.NumReady() > 0
 	replica := routing.ScopeOf(h.Header, h.Size, false) == routing.Spray
 	if h.Blob != nil { // its replicas download the file
-		m.files.HeardOnChannel(h.Blob.Root, in.rate)
-		cheap := h.Blob.Length <= uint64(in.rate)*cheapFile
+		m.files.HeardOnChannel(h.Blob.Root, in.on)
+		cheap := h.Blob.Length <= uint64(in.on.Rate)*cheapFile
 		replica = !in.spare && (cheap && h.Hop.Budget > 0 || linked)
 	}
 	a.Replica = replica && !m.env.Config.Opsec
@@ -218,7 +218,7 @@ type channelPiece struct {
 	files.Piece
 	from  identity.NodeID
 	sole  bool
-	rate  int64 // of the channel, in bytes per second
+	on    files.Channel
 	token Token
 }
 

@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
+	"outrider/mesh/internal/files"
 	"outrider/mesh/internal/frameauth"
 )
 
@@ -63,7 +64,7 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 			d.engine.Forget(broadcast.Name(name))
 		},
 	}
-	d.host = &channelHost{ctx: ctx, shell: s, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}
+	d.host = &channelHost{ctx: ctx, shell: s, notify: c.Contact, on: files.Channel{ID: rand.Uint64()}, contacts: map[identity.NodeID]broadcast.Name{}}
 	engine := broadcast.Config{Rate: int64(c.RateBps / 8), ProbeAirtime: probeAirtime, Rand: chance, Host: d.host, MailWaits: s.urgentMailWaits}
 	d.overhead = frameauth.Overhead
 	if c.Packet != nil {
@@ -337,7 +338,7 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 
 func (d *channelDriver) publish() {
 	stats := d.engine.Stats(d.now())
-	d.host.rate = stats.Rate
+	d.host.on.Rate = stats.Rate
 	answering := d.host.neighbours
 	if doubted := d.host.nodes(d.engine.Doubted()); len(doubted) > 0 {
 		answering = slices.DeleteFunc(slices.Clone(answering), func(id identity.NodeID) bool { return slices.Contains(doubted, id) })

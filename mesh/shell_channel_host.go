@@ -22,7 +22,7 @@ type channelHost struct {
 	shell  *Shell
 	nodeOf func(name uint32) (identity.NodeID, bool)
 	notify func(identity.NodeID, bool)
-	rate   int64
+	on     files.Channel
 
 	contacts   map[identity.NodeID]broadcast.Name
 	neighbours []identity.NodeID // the same, sorted; replaced, never changed
@@ -89,7 +89,7 @@ func (h *channelHost) Wants(key broadcast.Key, class broadcast.Class) (wanted bo
 		if class != broadcast.File {
 			wanted = m.wantsBundle(key, class)
 		} else {
-			wanted = m.files.WantsPiece(key, h.rate, now)
+			wanted = m.files.WantsPiece(key, h.on, now)
 		}
 	})
 	return wanted && !h.isEarly(key)
@@ -103,7 +103,7 @@ func (h *channelHost) missing(only map[broadcast.Key]bool) (pieces, kept []broad
 		h.deliverPiece(l)
 	}
 	h.shell.look(func(m *Machine, now Time) {
-		pieces = m.files.MissingPieces(now, h.rate, only)
+		pieces = m.files.MissingPieces(now, h.on, only)
 		kept = m.missingKept()
 		archive = m.tags.HasArchive()
 	})
@@ -177,7 +177,7 @@ func (h *channelHost) loadPiece(key broadcast.Key) (c broadcast.Content, ok bool
 
 func (h *channelHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key, class broadcast.Class, c broadcast.Content) bool {
 	if class == broadcast.File {
-		return h.deliverPiece(earlyLeaf{channelPiece{from: h.node(from), sole: sole, rate: h.rate}, key, bytes.Clone(c.Body)})
+		return h.deliverPiece(earlyLeaf{channelPiece{from: h.node(from), sole: sole, on: h.on}, key, bytes.Clone(c.Body)})
 	}
 	b, err := bundle.Parse(slices.Concat([]byte{byte(len(c.Note))}, c.Note, c.Body))
 	return err == nil && h.deliverBundle(from, key, b)
@@ -191,7 +191,7 @@ func (h *channelHost) deliverBundle(from broadcast.Name, key broadcast.Key, b bu
 	if !matches {
 		return false
 	}
-	in := channelBundle{from: h.node(from), head: head, rate: h.rate, spare: head.Blob != nil && h.unneeded(b)}
+	in := channelBundle{from: h.node(from), head: head, on: h.on, spare: head.Blob != nil && h.unneeded(b)}
 	h.bridge.received(key)
 	var err error
 	if in.token, err = h.intake(b.Payload); err == nil {

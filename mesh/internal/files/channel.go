@@ -99,9 +99,9 @@ func (st *file) lacks(p Piece) bool {
 func (p Piece) proofOf() Piece { return Piece{p.Root, p.Index / blob.GroupLeaves, true} }
 
 // fetchesByChannel reports whether a file is wanted here or by a neighbour, there is room
-// for it, and neither a link nor a faster channel brings it. The rate is the channel's, in bytes per second.
-func (fs *Table) fetchesByChannel(st *file, rate int64, now step.Time) bool {
-	if st == nil || !fs.receivesByRadio(st) || st.have.Full() || fs.halted(st, now) || len(st.busy) > 0 || fs.comesFaster(st, rate, now) {
+// for it, and neither a link nor a faster channel brings it.
+func (fs *Table) fetchesByChannel(st *file, on Channel, now step.Time) bool {
+	if st == nil || !fs.receivesByRadio(st) || st.have.Full() || fs.halted(st, now) || len(st.busy) > 0 || fs.comesFaster(st, on, now) {
 		return false
 	}
 	asked := func(l *link.Link) bool { return fs.on(l).needs[st.desc.Root] }
@@ -111,9 +111,9 @@ func (fs *Table) fetchesByChannel(st *file, rate int64, now step.Time) bool {
 
 // MissingPieces lists what to request on a channel, the most urgent file first. For a file that makes no progress, one
 // piece is enough to find a source. Unless only is nil, it has the files that count, as Confirmed does.
-func (fs *Table) MissingPieces(now step.Time, rate int64, only map[broadcast.Key]bool) (keys []broadcast.Key) {
+func (fs *Table) MissingPieces(now step.Time, on Channel, only map[broadcast.Key]bool) (keys []broadcast.Key) {
 	wanted := slices.DeleteFunc(slices.Clone(fs.order), func(st *file) bool {
-		return !fs.fetchesByChannel(st, rate, now) || only != nil && !only[Piece{Root: st.desc.Root}.key(fs.env.Config.Salt)]
+		return !fs.fetchesByChannel(st, on, now) || only != nil && !only[Piece{Root: st.desc.Root}.key(fs.env.Config.Salt)]
 	})
 	slices.SortFunc(wanted, func(a, b *file) int { // all hearers choose the same among equals
 		return cmp.Or(a.rank().Compare(b.rank()), bytes.Compare(a.desc.Root[:], b.desc.Root[:]))
@@ -202,9 +202,9 @@ func (fs *Table) Fetches(slot uint32) bool {
 }
 
 // WantsPiece reports whether a piece that is on the air should be received.
-func (fs *Table) WantsPiece(key broadcast.Key, rate int64, now step.Time) bool {
+func (fs *Table) WantsPiece(key broadcast.Key, on Channel, now step.Time) bool {
 	p, st := fs.piece(key)
-	return fs.fetchesByChannel(st, rate, now) && st.lacks(p)
+	return fs.fetchesByChannel(st, on, now) && st.lacks(p)
 }
 
 // PieceRequested records a node's request, and describes the piece if it is on disk.

@@ -11,20 +11,20 @@ import (
 )
 
 func TestASlowChannelWaitsForAFasterOneThatDelivers(t *testing.T) {
-	const slow, fast = 1200, 32_000
+	slow, fast := Channel{ID: 1, Rate: 1200}, Channel{ID: 2, Rate: 32_000}
 	b := componenttest.New(t, step.Limits{})
 	fs := New(b.Env, b.Links, b.Index, b.Tags)
 	wanted, other := &file{desc: blob.Descriptor{Root: blob.Root{1}}}, blob.Root{2}
-	want := func(when string, rate int64, waits bool) {
+	want := func(when string, on Channel, waits bool) {
 		t.Helper()
-		if got := fs.comesFaster(wanted, rate, b.Env.Now); got != waits {
-			t.Errorf("%s: a channel of %d B/s waits = %t, want %t", when, rate, got, waits)
+		if got := fs.comesFaster(wanted, on, b.Env.Now); got != waits {
+			t.Errorf("%s: a channel of %d B/s waits = %t, want %t", when, on.Rate, got, waits)
 		}
 	}
-	deliver := func(rate int64, span time.Duration) {
+	deliver := func(on Channel, span time.Duration) {
 		for range span / time.Second {
 			b.Env.Now = b.Env.Now.Add(time.Second)
-			fs.HeardOnChannel(other, rate)
+			fs.HeardOnChannel(other, on)
 		}
 	}
 
@@ -32,7 +32,8 @@ func TestASlowChannelWaitsForAFasterOneThatDelivers(t *testing.T) {
 	want("offered on the slow channel", slow, false)
 	fs.HeardOnChannel(wanted.desc.Root, fast)
 	want("offered on both", slow, true)
-	want("after a lower estimate of the fast one", fast*2/3, false)
+	want("after a steep fall of the fast one", Channel{ID: fast.ID, Rate: slow.Rate}, false)
+	want("beside one of a similar rate", Channel{ID: 3, Rate: fast.Rate * 2 / 3}, false)
 	deliver(slow, time.Minute)
 	want("the fast channel is silent", slow, false)
 
@@ -41,6 +42,10 @@ func TestASlowChannelWaitsForAFasterOneThatDelivers(t *testing.T) {
 	want("behind another file on the fast channel", slow, true)
 	deliver(fast, 2*time.Second)
 	want("the fast channel brings only other files", slow, false)
+
+	fs.HeardOnChannel(wanted.desc.Root, fast)
+	deliver(Channel{ID: fast.ID, Rate: slow.Rate}, time.Second)
+	want("the fast channel has become as slow", slow, false)
 }
 
 func TestUnservedFilesTakeTurns(t *testing.T) {
