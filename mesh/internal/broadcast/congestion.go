@@ -33,6 +33,7 @@ func (e *Engine) Foreign(now Time, size int, sent bool) {
 		e.startup.heard(now, e.timing().frame)
 		e.meter.arrived = now
 	}
+	e.meter.carried += size + e.meter.overhead
 	e.meter.used(now, size, usage{})
 }
 
@@ -54,19 +55,22 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	excess, gap := n.delay.excess(at, h.clock), at-m.arrived
 	queued := excess > gap+gap/8+10*time.Millisecond
 	behindOwn := excess > at-n.lastAt && h.flags&flagPaired == 0 // otherwise it waited for others, and slowing its sender is no cure
-	showsRate := paired || queued || gap < m.air(size)*2/3
+	showsRate := 4*size >= e.frameSize() && (paired || queued || gap < m.air(size)*2/3)
 	if n.confirmed && !paired && n.lastAt == m.arrived { // its sender has spaced it from the frame before
 		m.slots.note(now, size+m.overhead, gap, m.rate)
 	}
-	if m.slots.seen(now) { // a short gap or wait may be due to the slots alone
-		showsRate = paired || lost == 0 && excess > gap+slotJitter
+	sampledSize, sampledGap := size, gap
+	if m.slots.seen(now) {
+		sampledSize, sampledGap = size+m.carried-n.lastCarried, at-n.lastAt
+		follows := lost == 0 && sampledGap < gap+t.busy+slotJitter // else its last frame was not measured, or it lies
+		showsRate = follows && (paired || queuedBeyondSlots(excess, n.lastExcess, sampledGap, m.air(size)))
 	}
 	measurable := n.confirmed && h.flags&flagRedundant == 0 // its other copies may have filled the gap
-	if measurable && 4*size >= e.frameSize() && showsRate {
+	if measurable && showsRate {
 		if h.busy == 0 {
-			gap = m.idleGap(size, gap)
+			sampledGap = m.idleGap(now, sampledSize, sampledGap)
 		}
-		m.sample(now, size, gap)
+		m.sample(now, sampledSize, sampledGap)
 		period := e.probePeriod()
 		if m.differs(m.samples[0], 100) {
 			period /= 8
@@ -85,6 +89,9 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	n.seq = h.seq
 	n.lastSize = size
 	n.lastAt = at
+	n.lastExcess = excess
+	m.carried += size + m.overhead
+	n.lastCarried = m.carried
 	n.rate = unpackRate(h.rate)
 	m.arrived = at
 	e.pacer.heard(now, m.air(size)*time.Duration(1+lost), t.hold/4)
@@ -110,7 +117,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if late {
 		r.size = max(r.size, int(lateInRadio.Milliseconds()))
 	}
-	if m.sure(now) && m.differs(n.rate, 25) || paired && m.differs(n.rate, 100) && !m.differs(m.samples[0], 25) {
+	if m.sure(now) && m.differs(n.rate, m.tolerance(now, n.rate)) || paired && m.differs(n.rate, 100) && !m.differs(m.samples[0], 25) {
 		r.rate = packRate(m.rate)
 	}
 	i := slices.IndexFunc(e.echoes, func(x echo) bool { return x.to == n.name })

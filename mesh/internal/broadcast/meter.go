@@ -28,6 +28,7 @@ type meter struct {
 	fresh    int      // samples since the last long pause
 	sampled  Time
 	arrived  Time // the last frame, of any sender
+	carried  int  // bytes of all frames sent and heard, with their overhead; it may wrap around
 
 	slots      slots
 	probedRate int64 // at the start; 0 if it was only assumed
@@ -178,6 +179,15 @@ func (m *meter) sample(now Time, size int, gap time.Duration) {
 
 // sure reports whether the estimate is recent enough to correct a neighbour's.
 func (m *meter) sure(now Time) bool { return m.fresh >= 3 && now-m.sampled < loadWindow }
+
+// tolerance is the difference, in per cent, from which a neighbour's rate is corrected. On time slots the
+// estimates wander until a queue gives a sample for every frame, so a sender is kept near their top.
+func (m *meter) tolerance(now Time, theirs int64) int64 {
+	if theirs < m.rate && m.slots.seen(now) {
+		return 10
+	}
+	return 25
+}
 
 // differs reports whether a rate is off the estimate by more than a percentage.
 func (m *meter) differs(rate, percent int64) bool {

@@ -40,9 +40,13 @@ type neighbour struct {
 	exposed  Time            // until when that is not believed
 	yields   [setCount]uint8 // differences in a row that could be left to others
 
-	seq      uint16
-	lastAt   Time
-	lastSize int
+	// Of its last frame:
+	seq         uint16
+	lastAt      Time
+	lastSize    int
+	lastExcess  time.Duration // its delay above the lowest
+	lastCarried int           // meter.carried after it
+
 	rate     int64 // as it has measured
 	delay    baseline
 	busy     [Classes]Time // until when it has more of a class to send

@@ -415,6 +415,7 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	air := e.meter.air(size)
 	e.pacer.sizes[uint8(e.seq)] = uint16(size + e.cfg.Overhead)
 	e.pacer.times[uint8(e.seq)] = now
+	e.meter.carried += size + e.cfg.Overhead
 	e.pacer.sent(now, air-air/16+e.within(air/8), len(e.near.all)) // two senders must not stay in step
 	e.startup.sent(now, e.timing().frame)
 	if b.payload != (usage{}) {

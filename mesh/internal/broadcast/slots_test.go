@@ -1,7 +1,9 @@
 package broadcast
 
 import (
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -24,6 +26,72 @@ func TestSlotsDoNotInflateTheRate(t *testing.T) {
 		if m.differs(rate, 35) {
 			t.Errorf("seed %d: %d B/s in cycles of %v is measured as %d, want within 35 %%", seed, rate, cycle, m.rate)
 		}
+	}
+}
+
+// A slottedFrame is a frame that arrives at the end of its sender's next slot.
+type slottedFrame struct {
+	from          Name
+	size          int
+	sent, arrives Time
+}
+
+// fullSlottedChannel returns frames in the order of their arrival. Node 1 sends a file and some short
+// frames, and nodes 2 and 3 only short ones. All but the first frames wait a second in their radios.
+func fullSlottedChannel(r *rand.Rand, rate int64, slot time.Duration) (frames []slottedFrame) {
+	const nodes, unqueued = 4, 30
+	cycle, left := nodes*slot, Time(time.Minute)
+	for i := range 2000 {
+		f := slottedFrame{from: 1, size: 1150}
+		if i < unqueued || r.IntN(3) == 0 {
+			f.from, f.size = Name(1+r.IntN(3)), 50+r.IntN(200)
+		}
+		f.sent = left - time.Second
+		if i < unqueued {
+			f.sent = left
+		}
+		left += time.Duration(f.size) * time.Second / time.Duration(rate)
+		f.arrives = left + (time.Duration(f.from)*slot-left%cycle+cycle)%cycle
+		frames = append(frames, f)
+	}
+	slices.SortStableFunc(frames, func(a, b slottedFrame) int { return cmp.Compare(a.arrives, b.arrives) })
+	return frames
+}
+
+func TestShortFramesBetweenBurstsDoNotInflateTheRate(t *testing.T) {
+	for seed := range uint64(20) {
+		r := rand.New(rand.NewPCG(seed, 2))
+		rate, slot := int64(8000<<r.IntN(5)), time.Duration(10<<r.IntN(3))*time.Millisecond
+		e := New(0, Config{Self: 4, Rate: rate, FrameSize: 1200, Rand: rand.NewPCG(seed, 3), Host: &station{}})
+		e.meter.slots = slots{bursts: minBursts, until: time.Hour}
+		frames := fullSlottedChannel(r, rate, slot)
+		var sum int64
+		for _, f := range frames {
+			n := e.near.get(f.from)
+			if n == nil {
+				n = e.near.add(f.arrives, f.from)
+				n.confirmed = true
+			}
+			h := header{seq: n.seq + 1, clock: uint32(f.sent.Milliseconds()), rate: packRate(rate), busy: 1 << File}
+			e.measure(f.arrives, f.arrives, n, h, f.size)
+			sum += e.meter.rate
+		}
+		if mean := sum / int64(len(frames)); mean > rate*11/10 || mean < rate*9/10 {
+			t.Errorf("seed %d: %d B/s in slots of %v is measured as %d, want within 10 %%", seed, rate, slot, mean)
+		}
+	}
+}
+
+func TestAPairCountsNoSilenceOfItsSenderOnSlots(t *testing.T) {
+	const rate, now = 9600, Time(time.Minute)
+	e := New(0, Config{Self: 4, Rate: rate, FrameSize: 1200, Rand: rand.NewPCG(1, 1), Host: &station{}})
+	e.meter.slots = slots{bursts: minBursts, until: time.Hour}
+	e.meter.arrived = now - 40*time.Millisecond
+	n := e.near.add(0, 1)
+	n.confirmed = true
+	e.measure(now, now, n, header{flags: flagPaired, seq: n.seq + 1, rate: packRate(rate)}, 600)
+	if e.meter.rate != rate {
+		t.Errorf("after a pair whose first frame was not measured the rate is %d B/s, want %d", e.meter.rate, rate)
 	}
 }
 
@@ -51,16 +119,32 @@ func TestASteepFallIsFollowedAtOnce(t *testing.T) {
 func TestIdlePairsKeepTheRateOfTheProbes(t *testing.T) {
 	const rate, size, now, cycle = 9600, 600, Time(time.Minute), 160 * time.Millisecond
 	m := newMeter(rate, 0, 1200)
-	if got := m.idleGap(size, 0); got != 0 {
+	if got := m.idleGap(now, size, 0); got != 0 {
 		t.Errorf("without probes a burst counts as a gap of %v, want 0", got)
 	}
 	m.probedRate = rate
 	for _, gap := range []time.Duration{0, cycle, 0} {
 		for range 10 {
-			m.sample(now, size, m.idleGap(size, gap))
+			m.sample(now, size, m.idleGap(now, size, gap))
 		}
 		if fell := m.differs(rate, 5); fell != (gap > 0) || m.rate > rate {
 			t.Errorf("after gaps of %v the rate is %d B/s, from %d", gap, m.rate, rate)
+		}
+	}
+}
+
+func TestAfterABurstIdleFramesOneSlotApartKeepTheRate(t *testing.T) {
+	const rate, size, now, slot = 4800, 600, Time(time.Minute), 80 * time.Millisecond
+	const airtime = size * time.Second / rate
+	m := newMeter(rate, 0, 1200)
+	m.probedRate = rate
+	if got := m.idleGap(now, size, slot); got != slot {
+		t.Errorf("before any burst the gap counts as %v, want %v", got, slot)
+	}
+	m.idleGap(now, size, 0)
+	for at, want := range map[Time]time.Duration{now + time.Minute: airtime, now + slotsMemory: slot} {
+		if got := m.idleGap(at, size, slot); got != want {
+			t.Errorf("%v after a burst the gap counts as %v, want %v", at-now, got, want)
 		}
 	}
 }
