@@ -28,6 +28,11 @@ const maxRide = 2 * time.Minute
 // fetchedRanges bounds what receipts repeat of one author's messages, which may never be read.
 const fetchedRanges = 64
 
+// skipsFetched reports whether a member of an epoch is not known to understand KindFetched.
+func skipsFetched(roster chat.Roster, m envelope.Member) bool {
+	return !chat.DeviceUnderstands(roster, m.User, m.Device, uint64(content.KindFetched))
+}
+
 // ConfirmFetched adds to a tx that the author of a message is to be told that a client has it.
 func (rc *Receipts) ConfirmFetched(t *history.Tx, r *history.Record) {
 	rc.activity.note()
@@ -35,7 +40,8 @@ func (rc *Receipts) ConfirmFetched(t *history.Tx, r *history.Record) {
 		rc.ConfirmFetched(t, r.AsChange())
 	}
 	e := r.Sealed.Epoch
-	if _, held := rc.epochs.Ring.Info(e); !held || !rc.Cfg.Roster.Understands(r.By(), uint64(content.KindFetched)) {
+	oldDeviceOfAuthor := func(m envelope.Member) bool { return m.User == r.By() && skipsFetched(rc.Cfg.Roster, m) }
+	if info, held := rc.epochs.Ring.Info(e); !held || slices.ContainsFunc(info.Members, oldDeviceOfAuthor) {
 		return
 	}
 	at := envelope.Ref{Epoch: e, Slot: r.Sealed.Slot, Index: r.Sealed.Index}
@@ -87,9 +93,7 @@ func (rc *Receipts) endRides(now time.Duration) {
 // Earlier releases skip them in a single tally, but could not verify a joint one.
 func (ts *tallies) adapt(tally *content.Tally, info envelope.EpochInfo, alone bool) bool {
 	first := slices.IndexFunc(tally.Ticks, func(m content.Tick) bool { return m.Kind == content.KindFetched }) // they sort last
-	old := func(m envelope.Member) bool {
-		return !chat.DeviceUnderstands(ts.Cfg.Roster, m.User, m.Device, uint64(content.KindFetched))
-	}
+	old := func(m envelope.Member) bool { return skipsFetched(ts.Cfg.Roster, m) }
 	switch {
 	case first < 0:
 	case !slices.ContainsFunc(info.Members, old):

@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // TellOwed sends the marks (private flags such as mute or star) that the user's other devices
@@ -39,6 +40,10 @@ func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
 	if err != nil {
 		return err
 	}
+	// A mark is sent once, so it also waits for the prekeys of a new device.
+	if slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }) {
+		return epochs.ErrNoKeys
+	}
 	if len(to) > 0 {
 		e, err := mk.ownEpoch(ctx, to)
 		if err != nil {
@@ -52,8 +57,8 @@ func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
 	return mk.save(name, rec)
 }
 
-// recipients returns the user's other devices and the archive users' devices. It returns
-// ErrNoKeys until all of them support marks.
+// recipients returns the user's other devices and the archive users' devices. A device without
+// prekeys is left out. It returns ErrNoKeys until all others support marks.
 func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
 	for _, d := range mk.Cfg.Roster.Devices(mk.User) {
 		if p := mk.epochs.PrekeyOf(d); p != nil && d.ID != mk.Device {
@@ -61,7 +66,10 @@ func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
 		}
 	}
 	to, ok := mk.epochs.ReaderRecipients(to)
-	if !ok || slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }) {
+	skipsMarks := func(r envelope.Recipient) bool {
+		return !chat.DeviceUnderstands(mk.Cfg.Roster, r.User, r.Device, uint64(content.TypeMark))
+	}
+	if !ok || slices.ContainsFunc(to, skipsMarks) {
 		return nil, epochs.ErrNoKeys
 	}
 	return to, mk.board.MayWrite()

@@ -153,6 +153,45 @@ func TestRecallsReachCopiedHistory(t *testing.T) {
 	})
 }
 
+func TestARecallIsForwardedWhileAThirdDeviceLacksPrekeys(t *testing.T) {
+	inSquad(t, 2, func(t *testing.T, q *squad) {
+		a, b := q.one("A"), q.one("B")
+		a.text(b.user, "taken back")
+		q.settle()
+		second := q.another(b.user)
+		b.copyTo(second, true, func([]byte) {})
+		q.withoutPrekeys(b.user)
+
+		// As a sender does who has not heard of the new devices.
+		at := second.rows()[0].Sealed
+		recall := content.Recall{Messages: []envelope.Ref{{Epoch: at.Epoch, Slot: at.Slot, Index: at.Index}}}
+		s := a.session()
+		s.mu.Lock()
+		must(s.parts.Epochs.SendControl(t.Context(), at.Epoch, content.TypeRecall, must(recall.Encode()), 0, time.Hour))
+		s.mu.Unlock()
+		q.settle()
+		q.settle()
+		wantShredded(t, "taken back", b, second)
+	})
+}
+
+func TestAMarkWaitsForTheThirdDevicesPrekeys(t *testing.T) {
+	group(t, 2, "B", func(t *testing.T, q *squad) {
+		b := q.one("B")
+		q.another(b.user)
+		third := q.withoutPrekeys(b.user)
+		b.mark(q.in, chat.MarkChange{Muted: new(true)})
+		q.settle()
+
+		third.node.change(func() { third.node.uncertified = false })
+		q.nodes = append(q.nodes, third.node)
+		q.meetFor(5 * time.Minute)
+		if !third.session().parts.Marks.Of(q.in).Muted {
+			t.Error("the room is not muted on the third device, want it muted")
+		}
+	})
+}
+
 func FuzzHistoryBatch(f *testing.F) {
 	f.Add(must(identity.Marshal(historyBatch{Rows: []*history.Record{nil, {Type: chat.TypeText, Text: "a", Out: true, Alone: true}}})))
 	f.Fuzz(func(t *testing.T, raw []byte) {

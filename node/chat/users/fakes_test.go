@@ -620,12 +620,15 @@ func (r roster) view(d *device) chat.Device {
 	}
 }
 
-// kindsOf returns those of release 1 until the device's prekeys are there, and then the two that are judged for each device.
+// deviceKinds are the kinds of content that are judged for each device.
+var deviceKinds = []uint64{uint64(content.KindFetched), uint64(content.KindReports), uint64(content.TypeMark)}
+
+// kindsOf returns those of release 1 until the device's prekeys are there, and then the deviceKinds.
 func (r roster) kindsOf(d *device) (kinds identity.Kinds) {
 	if d.user.old || len(r.n.w.prekeys[d.id]) == 0 {
 		return identity.FirstKinds
 	}
-	for _, kind := range []uint64{uint64(content.KindFetched), uint64(content.KindReports)} {
+	for _, kind := range deviceKinds {
 		if !d.user.lacks.Has(kind) && (!d.user.noFetched || kind != uint64(content.KindFetched)) {
 			kinds = kinds.With(kind)
 		}
@@ -645,7 +648,7 @@ func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	known := len(r.Devices(id)) > 0
 	r.n.w.mu.Lock()
 	defer r.n.w.mu.Unlock()
-	if known && (kind == uint64(content.KindFetched) || kind == uint64(content.KindReports)) {
+	if known && slices.Contains(deviceKinds, kind) {
 		return !slices.ContainsFunc(r.n.w.users[id].devices, func(d *device) bool { return !d.dead && !r.kindsOf(d).Has(kind) })
 	}
 	return known && !r.n.w.users[id].lacks.Has(kind) && (!r.n.w.users[id].old || identity.FirstKinds.Has(kind))

@@ -79,6 +79,16 @@ func TestTicksTellTheNodeFromThePhone(t *testing.T) {
 	})
 }
 
+func TestAFetchIsToldWhileTheAuthorsNewDeviceLacksPrekeys(t *testing.T) {
+	inSquad(t, 2, func(t *testing.T, q *squad) {
+		m := q.direct("bridge is open", bundle.Routine)
+		q.withoutPrekeys(q.one("A").user)
+		q.fetchAll("B")
+		q.settle()
+		q.wantOnPhones(m, true, "")
+	})
+}
+
 func TestFetchesWaitForAReceiptOnAThinChannel(t *testing.T) {
 	inSquad(t, 2, func(t *testing.T, q *squad) {
 		q.onChannel(64_000)
