@@ -48,6 +48,8 @@ type Plan struct {
 	Seed   uint64
 	Idle   time.Duration // from power-on to the work
 	Work   time.Duration
+	// Forming is how much longer than Idle the work waits until all have the first message.
+	Forming time.Duration
 	// TextEvery replaces the 20 to 30 s between texts, for a short run.
 	TextEvery time.Duration
 	// FlashEvery replaces the minute between FLASH messages.
@@ -123,6 +125,9 @@ func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
 	}
 	if err := r.powerOn(); err != nil {
 		return res, err
+	}
+	if p.Forming > 0 {
+		until(ctx, p.Forming, func() bool { return r.missing() == 0 })
 	}
 	air := f.Airtime()
 	r.work()

@@ -47,6 +47,7 @@ func drawRadio(seed uint64) drawnRadio {
 	d.TextEvery = max(25*time.Second, 50*deliveryAirtime(d.path[0]))
 	d.FlashEvery = 2 * d.TextEvery
 	d.Idle, d.Work, d.Rest = 3*d.TextEvery, 6*d.TextEvery, 12*d.TextEvery
+	d.Forming = d.Work
 	return d
 }
 
@@ -110,8 +111,8 @@ func playRadio(t *testing.T, d drawnRadio) {
 	if err := result.Check(100); err != nil {
 		t.Error(err)
 	}
-	if result.FirstText == exercise.Never {
-		t.Error("the first FLASH has not arrived")
+	if most := d.Idle + d.Forming; result.FirstText > most {
+		t.Errorf("the first FLASH takes %v from power-on, want at most %v", result.FirstText, most)
 	}
 	d.path.checkFlash(t, "FLASH", result.Flash)
 	if d.Seed >= firstMediaSeed {
