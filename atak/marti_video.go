@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
 	"outrider/atak/pki"
+	"outrider/mesh/lazyregexp"
 )
 
 // A Video is a camera that a client may play by RTSP.
@@ -39,7 +39,7 @@ const videoTimeout = "12000"
 const videoSpace = "video/alias"
 
 // cameraUID matches the uid of a camera of any node.
-var cameraUID = regexp.MustCompile(`^Outrider-[0-9a-f]{8}-`)
+var cameraUID = lazyregexp.New(`^Outrider-[0-9a-f]{8}-`)
 
 var errCamera = &mission.Refusal{Status: http.StatusForbidden, Text: "a node's camera cannot be shared or changed here, and its address has your own password; others find it in their own list"}
 
@@ -82,7 +82,7 @@ func (s *Server) videos(r *http.Request, store mission.Store) ([]marti.Video, er
 	seen := map[string]bool{}
 	for _, it := range slices.Backward(items) {
 		var v marti.Video
-		if json.Unmarshal(it.Body, &v) == nil && v.Check() == nil && v.UID == it.Key && !seen[v.UID] && !cameraUID.MatchString(v.UID) {
+		if json.Unmarshal(it.Body, &v) == nil && v.Check() == nil && v.UID == it.Key && !seen[v.UID] && !cameraUID().MatchString(v.UID) {
 			seen[v.UID] = true
 			videos = append(videos, v)
 		}
@@ -169,7 +169,7 @@ func deleteVideo(_ http.ResponseWriter, r *http.Request, us *userSession) error 
 
 // videoRooms returns the ids of the rooms that have an alias.
 func videoRooms(ctx context.Context, store mission.Store, uid string) (rooms []string, err error) {
-	if cameraUID.MatchString(uid) {
+	if cameraUID().MatchString(uid) {
 		return nil, errCamera
 	}
 	items, err := store.Items(ctx, videoSpace)
@@ -198,7 +198,7 @@ func (s *Server) storeVideos(r *http.Request, host *fileHost, videos []marti.Vid
 		return slices.ContainsFunc(cameras, func(c Video) bool { return c.Password != "" && strings.Contains(f.URL, c.Password) })
 	}
 	for _, v := range videos {
-		if cameraUID.MatchString(v.UID) || slices.ContainsFunc(v.Feeds, hasPassword) {
+		if cameraUID().MatchString(v.UID) || slices.ContainsFunc(v.Feeds, hasPassword) {
 			return errCamera
 		}
 	}

@@ -3,7 +3,6 @@ package board
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/stream"
+	"outrider/mesh/lazyregexp"
 )
 
 // Times and limits of how people are shown.
@@ -142,7 +142,7 @@ func trackUID(id PersonID, n int) string {
 
 // unitType matches the CoT types that a person may have: friendly ones only. Otherwise a user could
 // appear as an enemy, or send a command.
-var unitType = regexp.MustCompile(`^a-f(-\w+)+$`)
+var unitType = lazyregexp.New(`^a-f(-\w+)+$`)
 
 // UsualType is the CoT type of a friendly ground unit, which is the clients' default.
 const UsualType = "a-f-G-U-C"
@@ -161,7 +161,7 @@ func (v Voice) person(p Person, n int, team string, at Position) cot.Event {
 	e := v.Event(trackUID(p.ID, n), UsualType, cmp.Or(at.How, "h-e"), cmp.Or(max(at.Span, 0), DefaultSpan), contact, cot.E("uid", "Droid", callsign),
 		cot.E("__group", "name", cmp.Or(at.Team, team), "role", cmp.Or(at.Role, "Team Member")),
 		cot.E("takv", "device", "node", "platform", "Outrider", "os", "linux", "version", v.Version))
-	if unitType.MatchString(at.Type) {
+	if unitType().MatchString(at.Type) {
 		e.Type = at.Type
 	}
 	if at.Battery > 0 {

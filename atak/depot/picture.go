@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"outrider/atak/geo"
 	"outrider/atak/internal/marti"
 	"outrider/atak/mission"
+	"outrider/mesh/lazyregexp"
 )
 
 // tracksAndObjects returns the tracks and objects within a time span, for one uid or, if uid is empty, for all.
@@ -66,13 +66,13 @@ func (h Depot) eventHistory(w http.ResponseWriter, r *http.Request) error {
 		return bad("an area needs left, bottom, right and top")
 	}
 	events = slices.DeleteFunc(events, func(e cot.Event) bool {
-		return edges > 0 && !isInArea(e.Point, q) || q.Bool("isFiltered", false) && !unitOrRoute.MatchString(e.Type)
+		return edges > 0 && !isInArea(e.Point, q) || q.Bool("isFiltered", false) && !unitOrRoute().MatchString(e.Type)
 	})
 	return WriteText(w, "application/xml", string(mission.EventsXML(events)))
 }
 
 // unitOrRoute matches the types that the parameter isFiltered selects.
-var unitOrRoute = regexp.MustCompile(`^(a-[fnuh]|b-m-r)`)
+var unitOrRoute = lazyregexp.New(`^(a-[fnuh]|b-m-r)`)
 
 // isInArea reports whether a point is in a query's area, which may cross the antimeridian.
 func isInArea(p cot.Point, q marti.Query) bool {

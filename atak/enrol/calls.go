@@ -10,13 +10,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/atak/stream"
+	"outrider/mesh/lazyregexp"
 )
 
 // profile sends a client that has just enrolled its settings. Any other client gets an empty response.
@@ -109,10 +109,10 @@ func (d *Door) signRequest(r *http.Request) (*x509.Certificate, error) {
 var errRequest = errors.New("the body must be a signed certificate request in base64, of at most 16 KiB, for an RSA key of 2048 to 8192 bits or an ECDSA key of at least 256")
 
 // armour matches the PEM lines and white space that some clients put around a request.
-var armour = regexp.MustCompile(`-----[A-Z ]+-----|\s`)
+var armour = lazyregexp.New(`-----[A-Z ]+-----|\s`)
 
 func parseRequest(body []byte) (*x509.CertificateRequest, error) {
-	der, err := base64.StdEncoding.DecodeString(string(armour.ReplaceAll(body, nil)))
+	der, err := base64.StdEncoding.DecodeString(string(armour().ReplaceAll(body, nil)))
 	if err != nil {
 		return nil, errRequest
 	}

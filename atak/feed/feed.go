@@ -20,7 +20,6 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
-	"regexp"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -29,6 +28,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/internal/hq"
 	"outrider/atak/stream"
+	"outrider/mesh/lazyregexp"
 )
 
 // A Node gives feeds access to the node's TAK bridge, which serves the TAK clients.
@@ -60,9 +60,9 @@ func ChatID(from string, sent time.Time, text string) string {
 }
 
 // ageNote matches the warning in front of a late text, which differs between nodes.
-var ageNote = regexp.MustCompile(`^\[[^]]* ago\] `)
+var ageNote = lazyregexp.New(`^\[[^]]* ago\] `)
 
-func withoutAgeNote(text string) string { return ageNote.ReplaceAllString(text, "") }
+func withoutAgeNote(text string) string { return ageNote().ReplaceAllString(text, "") }
 
 // A Group is one user's access to one group or room. Every call fails while the user cannot be
 // unlocked or may not write there.

@@ -50,7 +50,7 @@ func (f *Feed) pin() (string, error) {
 		return "", nil
 	}
 	pin := strings.TrimSpace(string(raw))
-	if err == nil && !isPin(pin) {
+	if err == nil && !pinPattern().MatchString(pin) {
 		err = fmt.Errorf("%s is corrupt; set pin= on the feed, or delete the file to trust the next server", f.pinFile())
 	}
 	return pin, err

@@ -6,12 +6,12 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"outrider/atak/tak"
+	"outrider/mesh/lazyregexp"
 )
 
 // A Way is a feed's transport.
@@ -54,9 +54,9 @@ type Spec struct {
 }
 
 var (
-	isName      = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`).MatchString
-	isPin       = regexp.MustCompile(`^[0-9a-f]{64}$`).MatchString
-	isInterface = regexp.MustCompile(`^[A-Za-z0-9._-]{1,15}$`).MatchString
+	namePattern      = lazyregexp.New(`^[a-z0-9][a-z0-9-]{0,31}$`)
+	pinPattern       = lazyregexp.New(`^[0-9a-f]{64}$`)
+	interfacePattern = lazyregexp.New(`^[A-Za-z0-9._-]{1,15}$`)
 )
 
 // Parse reads an entry of the settings.
@@ -86,7 +86,7 @@ func Parse(entry string) (Spec, error) {
 		}
 	}
 	switch {
-	case !isName(s.Name):
+	case !namePattern().MatchString(s.Name):
 		return Spec{}, errors.New("name= is needed: 1 to 32 lowercase letters, digits and hyphens")
 	case strings.TrimSpace(s.Group) == "":
 		return Spec{}, errors.New("group= is needed: the title of the group or room it is for")
@@ -109,7 +109,7 @@ func (s *Spec) place(where string) (keys []string, err error) {
 		return []string{"from"}, nil
 	case Multicast:
 		s.Interface = where
-		if !isInterface(where) || net.ParseIP(where) != nil {
+		if !interfacePattern().MatchString(where) || net.ParseIP(where) != nil {
 			return nil, errors.New("it needs the name of an interface, such as multicast://wlan0")
 		}
 		return []string{"from", "out"}, nil
@@ -146,7 +146,7 @@ func (s *Spec) set(key, value string) (err error) {
 		}
 	case "pin":
 		s.Pin = strings.ToLower(value)
-		if !isPin(s.Pin) {
+		if !pinPattern().MatchString(s.Pin) {
 			return errors.New("the SHA-256 of the server's public key, as 64 hexadecimal digits")
 		}
 	case "out":

@@ -1,12 +1,12 @@
 package object
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"outrider/atak/cot"
+	"outrider/mesh/lazyregexp"
 )
 
 // A 9-line is the standard request for a medical evacuation. An Object has no place for its
@@ -18,10 +18,10 @@ const NineLine = "b-r-f-h-c"
 
 const medevac = "_medevac_"
 
-var fieldLine = regexp.MustCompile(`^(?:patient(\d{1,2})\.)?([a-z][a-z0-9_]*):\s*(.*)$`)
+var fieldLine = lazyregexp.New(`^(?:patient(\d{1,2})\.)?([a-z][a-z0-9_]*):\s*(.*)$`)
 
 // typedCount matches the name of a count of patients as a phone's keyboard writes it: "Urgent :".
-var typedCount = regexp.MustCompile(`(?i)^(urgent|priority|routine|litter|ambulatory) *:`)
+var typedCount = lazyregexp.New(`(?i)^(urgent|priority|routine|litter|ambulatory) *:`)
 
 func fieldName(typed string) string { return strings.ToLower(strings.ReplaceAll(typed, " ", "")) }
 
@@ -51,7 +51,7 @@ func withFields(e *cot.Event, remarks string) string {
 			if n > 0 {
 				line = "patient" + strconv.Itoa(n) + "." + line
 			}
-			if fieldLine.MatchString(line) && a.Value != "" && a.Name != "title" {
+			if fieldLine().MatchString(line) && a.Value != "" && a.Name != "title" {
 				b.WriteString(line + "\n")
 			}
 		}
@@ -69,7 +69,7 @@ func takeFields(e *cot.Event, text string) string {
 	all := sheets(e)
 	for text != "" {
 		line, rest, _ := strings.Cut(text, "\n")
-		m := fieldLine.FindStringSubmatch(typedCount.ReplaceAllStringFunc(strings.TrimSpace(line), fieldName))
+		m := fieldLine().FindStringSubmatch(typedCount().ReplaceAllStringFunc(strings.TrimSpace(line), fieldName))
 		if m == nil || strings.Contains(line, m[2]+"://") { // a web address is a remark
 			break
 		}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/mesh/lazyregexp"
 )
 
 // Limits of an Object.
@@ -30,7 +30,7 @@ var types = map[Kind]string{Marker: "b-m-p-s-m", Line: "u-d-f", Area: "u-d-f", C
 // alerts gives the names that clients use for the types of alerts.
 var alerts = map[string]string{"b-a-o-tbl": "911 Alert", "b-a-o-pan": "Ring The Bell", "b-a-o-opn": "In Contact", "b-a-g": "Geo-fence Breached"}
 
-var typeForm = regexp.MustCompile(`^\w+(-\w+)*$`)
+var typeForm = lazyregexp.New(`^\w+(-\w+)*$`)
 
 // check validates an edited object. If the previous version exceeded a limit, the new one may
 // exceed it by as much, because TAK clients can create larger objects than the web app.
@@ -53,7 +53,7 @@ func (o Object) check(previous Object) error {
 		return invalid("a label has at most %d bytes, remarks %d", MaxLabel, MaxRemarks)
 	case o.Colour != "" && !colour || o.Fill != "" && !fill:
 		return invalid("a colour is written #rrggbb")
-	case o.Type != previous.Type && !typeForm.MatchString(o.Type):
+	case o.Type != previous.Type && !typeForm().MatchString(o.Type):
 		return invalid("type is a CoT type, such as a-h-G")
 	}
 	return nil

@@ -2,7 +2,6 @@ package rtc
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/pion/sdp/v3"
 
 	"outrider/media"
+	"outrider/mesh/lazyregexp"
 )
 
 // Limits of an offer.
@@ -75,8 +75,8 @@ func errOffer(why string) error {
 
 // Names and parameters in an offer must match these patterns.
 var (
-	token      = regexp.MustCompile(`^[\w-]{1,32}$`)
-	parameters = regexp.MustCompile(`^[ -~]*$`)
+	token      = lazyregexp.New(`^[\w-]{1,32}$`)
+	parameters = lazyregexp.New(`^[ -~]*$`)
 )
 
 // parseOffer parses and checks an offer. It does not return pion's errors, because they quote parts
@@ -137,12 +137,12 @@ func parseSection(m *sdp.MediaDescription) (section, error) {
 				s.ext[i] = uint8(number(id, 8))
 			}
 		case "rid":
-			if strings.HasPrefix(rest, "send") && token.MatchString(first) && len(s.rids) < 2 {
+			if strings.HasPrefix(rest, "send") && token().MatchString(first) && len(s.rids) < 2 {
 				s.rids = append(s.rids, first)
 			}
 		}
 	}
-	if !token.MatchString(s.mid) {
+	if !token().MatchString(s.mid) {
 		return s, errOffer("a section has no name")
 	}
 	s.formats = parseFormats(m, s.video)
@@ -157,7 +157,7 @@ func parseFormats(m *sdp.MediaDescription, video bool) (out []format) {
 		switch typ := number(first, 7); {
 		case a.Key == "rtpmap":
 			names[typ] = rest
-		case a.Key == "fmtp" && len(rest) <= 512 && parameters.MatchString(rest):
+		case a.Key == "fmtp" && len(rest) <= 512 && parameters().MatchString(rest):
 			fmtp[typ] = rest
 		case a.Key == "rtcp-fb" && slices.Contains([]string{"nack", "nack pli", "ccm fir", "transport-cc"}, rest) && !slices.Contains(feedback[typ], rest):
 			feedback[typ] = append(feedback[typ], rest)

@@ -8,9 +8,10 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // An Addr is an IP address of this machine, with the properties of its interface.
@@ -110,7 +111,7 @@ func rank(a Addr) (n int) {
 // machines, where many machines use the same addresses. A bridge without a carrier counts as
 // such.
 func (a Addr) Inner() bool {
-	if a.Bridge && !a.Carrier || dockerNet.MatchString(a.Iface) {
+	if a.Bridge && !a.Carrier || dockerNet().MatchString(a.Iface) {
 		return true
 	}
 	return slices.ContainsFunc(innerNames, func(p string) bool { return strings.HasPrefix(a.Iface, p) })
@@ -120,5 +121,5 @@ func (a Addr) Inner() bool {
 // is a real LAN, and does not match.
 var (
 	innerNames = []string{"docker", "veth", "virbr", "lxc", "lxd", "cni", "podman"}
-	dockerNet  = regexp.MustCompile(`^br-[0-9a-f]{12}$`)
+	dockerNet  = lazyregexp.New(`^br-[0-9a-f]{12}$`)
 )

@@ -2,10 +2,10 @@ package sim
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/typed"
 )
 
@@ -17,12 +17,12 @@ const (
 
 // rateForm matches a number, an SI prefix, bits (b, bit) or bytes (B, byte), and an optional
 // "per second".
-var rateForm = regexp.MustCompile(`^([0-9]{1,12}(?:[.,][0-9]{1,6})?) ?([kKmMgG]?)(b|[bB]its?|B|[bB]ytes?)(?:/s|/sec|ps|)$`)
+var rateForm = lazyregexp.New(`^([0-9]{1,12}(?:[.,][0-9]{1,6})?) ?([kKmMgG]?)(b|[bB]its?|B|[bB]ytes?)(?:/s|/sec|ps|)$`)
 
 // ParseRate parses a rate such as 64kbit, 9.6 kbit/s, 8kB/s or 2Mbps, and returns bytes a
 // second. A lower-case b means bits, and an upper-case B bytes.
 func ParseRate(s string) (int64, error) {
-	m := rateForm.FindStringSubmatch(strings.TrimSpace(typed.Plain(s)))
+	m := rateForm().FindStringSubmatch(strings.TrimSpace(typed.Plain(s)))
 	if m == nil {
 		return 0, fmt.Errorf("want a rate with its unit, such as 64kbit or 8kB/s")
 	}

@@ -7,11 +7,11 @@ package archive
 import (
 	"encoding/hex"
 	"net/netip"
-	"regexp"
 	"time"
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
+	"outrider/mesh/lazyregexp"
 	"outrider/node/chat"
 	"outrider/offline/compliance"
 )
@@ -84,7 +84,7 @@ func (s Recorder) senderType(id identity.UserID) string {
 }
 
 // urlPattern matches a URL, without trailing punctuation.
-var urlPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
+var urlPattern = lazyregexp.New(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 
 // maxLinks keeps a record within the line limit. Further URLs are still in the record's text.
 const maxLinks = 16
@@ -158,7 +158,7 @@ func (s Recorder) fillContent(r *compliance.Record, e chat.ArchiveEntry, at time
 				r.KeyVerify.VerifiedKey = hex.EncodeToString(v.Key[:])
 			}
 		}
-		for _, url := range urlPattern.FindAllString(e.Text, maxLinks) {
+		for _, url := range urlPattern().FindAllString(e.Text, maxLinks) {
 			r.Links = append(r.Links, compliance.Link{URL: url})
 		}
 	case chat.TypeCompared:

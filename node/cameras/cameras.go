@@ -16,13 +16,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"regexp"
 	"slices"
 	"sync"
 
 	"outrider/media"
 	"outrider/media/rtc"
 	"outrider/mesh/identity"
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api/wire"
 	"outrider/store/keep"
 )
@@ -44,7 +44,7 @@ var (
 	ErrToken    = errors.New("the token is not valid for this camera")
 )
 
-var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
+var validName = lazyregexp.New(`^[a-z0-9][a-z0-9-]{0,31}$`)
 
 // Deps holds the parts of the node that cameras depend on.
 type Deps struct {
@@ -99,7 +99,7 @@ func parse(raw []byte) (map[string]hashes, error) {
 		return nil, errors.New("it is not a list of cameras")
 	}
 	for name, h := range known {
-		if !validName.MatchString(name) || len(h.Send) != sha256.Size || len(h.Watch) != sha256.Size {
+		if !validName().MatchString(name) || len(h.Send) != sha256.Size || len(h.Watch) != sha256.Size {
 			return nil, errors.New("a camera's entry is damaged")
 		}
 	}
@@ -145,7 +145,7 @@ func (c *Cameras) Add(name string) (send, watch string, err error) {
 	send, watch = rand.Text(), rand.Text()
 	return send, watch, c.locked(func() error {
 		switch _, taken := c.known[name]; {
-		case !validName.MatchString(name):
+		case !validName().MatchString(name):
 			return ErrName
 		case taken:
 			return ErrExists

@@ -2,13 +2,13 @@ package folder
 
 import (
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/lazyregexp"
 )
 
 // maxName is the longest name that filesystems take, bytes.
@@ -33,7 +33,7 @@ func harmless(name string) string {
 }
 
 // devices matches the names that Windows reserves, with any extension.
-var devices = regexp.MustCompile(`^(?i:con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *$`)
+var devices = lazyregexp.New(`^(?i:con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *$`)
 
 // portable returns a form of name that FAT, exFAT, NTFS and Windows accept unchanged.
 func portable(name string) string {
@@ -43,7 +43,7 @@ func portable(name string) string {
 		}
 		return r
 	}, harmless(strings.ToValidUTF8(name, "_")))
-	if stem, _, _ := strings.Cut(name, "."); devices.MatchString(stem) {
+	if stem, _, _ := strings.Cut(name, "."); devices().MatchString(stem) {
 		name = fit("_"+name, "")
 	}
 	kept := strings.TrimRight(name, ". ")

@@ -8,9 +8,10 @@ package handbook
 import (
 	"bufio"
 	"embed"
-	"regexp"
 	"slices"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 //go:embed *.md
@@ -38,7 +39,7 @@ var aliases = map[string][]string{
 
 // pageLink matches a link to another page: its text, the page's topic, and the "#section"
 // that it points to, if any.
-var pageLink = regexp.MustCompile(`\[([^\]]+)\]\(([a-z]+)\.md(#[a-z0-9-]+)?\)`)
+var pageLink = lazyregexp.New(`\[([^\]]+)\]\(([a-z]+)\.md(#[a-z0-9-]+)?\)`)
 
 // A Page is one topic of the handbook.
 type Page struct {
@@ -53,7 +54,7 @@ func Contents() Page { return read("", "README.md") }
 // Pages returns the pages in the order of the table of contents.
 func Pages() []Page {
 	var pages []Page
-	for _, link := range pageLink.FindAllStringSubmatch(Contents().text, -1) {
+	for _, link := range pageLink().FindAllStringSubmatch(Contents().text, -1) {
 		pages = append(pages, read(link[2], link[2]+".md"))
 	}
 	return pages
@@ -62,7 +63,7 @@ func Pages() []Page {
 // Titles is Pages without the texts. It reads only the first line of each, since every command lists them for its help.
 func Titles() []Page {
 	var pages []Page
-	for _, link := range pageLink.FindAllStringSubmatch(Contents().text, -1) {
+	for _, link := range pageLink().FindAllStringSubmatch(Contents().text, -1) {
 		pages = append(pages, Page{Topic: link[2], Title: readTitle(link[2] + ".md")})
 	}
 	return pages

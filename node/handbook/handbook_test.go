@@ -77,7 +77,7 @@ func TestMergedTopicsLeadToTheirText(t *testing.T) {
 
 func TestLinksLeadToSections(t *testing.T) {
 	for _, p := range Pages() {
-		for _, link := range pageLink.FindAllStringSubmatch(p.text, -1) {
+		for _, link := range pageLink().FindAllStringSubmatch(p.text, -1) {
 			target, ok := Find(link[2])
 			if !ok {
 				t.Errorf("%s: %s leads to no page", p.Topic, link[0])

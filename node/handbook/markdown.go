@@ -39,7 +39,7 @@ func children(n ast.Node) []ast.Node { return slices.Collect(n.Children()) }
 
 // HTML is the page's body for a browser.
 func (p Page) HTML() string {
-	text := pageLink.ReplaceAllString(p.text, "[$1](/handbook/$2$3)")
+	text := pageLink().ReplaceAllString(p.text, "[$1](/handbook/$2$3)")
 	doc, src := parse(strings.ReplaceAll(text, "](pictures/", "](/handbook/pictures/"))
 	var b strings.Builder
 	b.WriteString("<h1>" + html.EscapeString(p.Title) + "</h1>\n")

@@ -2,12 +2,13 @@ package handbook
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/yuin/goldmark/v2/ast"
 	table "github.com/yuin/goldmark/v2/extension/ast"
+
+	"outrider/mesh/lazyregexp"
 )
 
 const columns = 80
@@ -97,11 +98,11 @@ func (s source) inline(parent ast.Node) string {
 }
 
 // unbroken matches a word. Code counts as one word, so that commands can be copied.
-var unbroken = regexp.MustCompile("(?:`[^`]*`|\\S)+")
+var unbroken = lazyregexp.New("(?:`[^`]*`|\\S)+")
 
 // wrap fills lines with text. The first begins with prefix and the others align with it.
 func wrap(prefix, text string) (lines []string) {
-	for _, word := range unbroken.FindAllString(text, -1) {
+	for _, word := range unbroken().FindAllString(text, -1) {
 		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+word) < columns {
 			lines[last] += " " + word
 			continue

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,6 +21,7 @@ import (
 	"golang.org/x/net/html/charset"
 
 	"outrider/mesh/egress"
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/policy"
 )
 
@@ -50,11 +50,11 @@ func (p Preview) Lines() string {
 	return strings.TrimSuffix(fmt.Sprintf("> %s (%s)\n> %s", p.Title, p.Host, p.Description), "\n> ")
 }
 
-var address = regexp.MustCompile(`(?i)\bhttps?://[^\s<>"]+`)
+var address = lazyregexp.New(`(?i)\bhttps?://[^\s<>"]+`)
 
 // first returns a text's first web address, by the same rules as the web app (rules/links.mjs).
 func first(text string) (*url.URL, error) {
-	for _, typed := range address.FindAllString(text, 16) {
+	for _, typed := range address().FindAllString(text, 16) {
 		typed = strings.TrimRight(typed, ".,;:!?")
 		if !strings.Contains(typed, "(") {
 			typed = strings.TrimRight(typed, ".,;:!?)")

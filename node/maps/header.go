@@ -8,8 +8,9 @@ import (
 	"fmt"
 	"html"
 	"io"
-	"regexp"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // The layout of a PMTiles file, version 3.
@@ -115,7 +116,7 @@ func unpack(r io.Reader, packed byte) (data []byte, err error) {
 	return data, err
 }
 
-var markup = regexp.MustCompile(`<[^>]*>`)
+var markup = lazyregexp.New(`<[^>]*>`)
 
 func (f *Facts) describe(metadata []byte) error {
 	var meta struct {
@@ -127,7 +128,7 @@ func (f *Facts) describe(metadata []byte) error {
 	if err := json.Unmarshal(metadata, &meta); err != nil {
 		return err
 	}
-	words := []rune(strings.Join(strings.Fields(html.UnescapeString(markup.ReplaceAllString(meta.Attribution, " "))), " "))
+	words := []rune(strings.Join(strings.Fields(html.UnescapeString(markup().ReplaceAllString(meta.Attribution, " "))), " "))
 	f.Attribution = string(words[:min(len(words), maxAttribution)])
 	for _, l := range meta.Layers {
 		if l.ID != "" && len(l.ID) <= MaxName {

@@ -116,7 +116,7 @@ var ends = regexp.MustCompile("[`\\n|;&()<>]|  +#| +#|, |: |\\. |\\.$|\\\\n|\\*\
 
 func named(where, text string) (out []mention) {
 	for {
-		m := cli.ProgramName.FindStringIndex(text)
+		m := cli.ProgramName().FindStringIndex(text)
 		if m == nil {
 			return out
 		}

@@ -3,9 +3,10 @@ package position
 import (
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // ErrNotMGRS means that a text names no square of the MGRS grid.
@@ -21,7 +22,7 @@ var beta = [4]float64{
 
 // reference matches zone, band, column, row and digits, without spaces. Near a pole, one letter
 // replaces zone and band.
-var reference = regexp.MustCompile(`^(?:(0?[1-9]|[1-5][0-9]|60)([C-HJ-NP-X])|([ABYZ]))([A-HJ-NP-Z])([A-HJ-NP-Z])((?:[0-9]{2}){0,5})$`)
+var reference = lazyregexp.New(`^(?:(0?[1-9]|[1-5][0-9]|60)([C-HJ-NP-X])|([ABYZ]))([A-HJ-NP-Z])([A-HJ-NP-Z])((?:[0-9]{2}){0,5})$`)
 
 // maxReference limits the input's length. A reference has 15 characters, plus spaces.
 const maxReference = 64
@@ -36,10 +37,10 @@ func ParseMGRS(text string) (lat, lon, size float64, err error) {
 		return 0, 0, 0, ErrNotMGRS
 	}
 	text = strings.ToUpper(strings.Join(strings.Fields(text), " "))
-	if g := digitGroups.FindStringSubmatch(text); g != nil && len(g[1]) != len(g[2]) {
+	if g := digitGroups().FindStringSubmatch(text); g != nil && len(g[1]) != len(g[2]) {
 		return 0, 0, 0, OddDigits // concatenated, they would name another place
 	}
-	m := reference.FindStringSubmatch(strings.ReplaceAll(text, " ", ""))
+	m := reference().FindStringSubmatch(strings.ReplaceAll(text, " ", ""))
 	if m == nil {
 		return 0, 0, 0, ErrNotMGRS
 	}

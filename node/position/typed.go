@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // A Place is a position parsed from typed text.
@@ -72,21 +74,21 @@ var signs = strings.NewReplacer("\u2212", "-", "\u2010", "-", "\u2011", "-", "\u
 
 var (
 	sides = []struct {
-		word *regexp.Regexp
+		word func() *regexp.Regexp
 		side string
 	}{
-		{regexp.MustCompile(`\b(?:LATITUDE|LAT|GEO)\b[.:=]?`), " "}, {regexp.MustCompile(`\b(?:LONGITUDE|LONG|LON|LNG)\b[.:=]?`), " ; "},
-		{regexp.MustCompile(`\b(?:NORTH|NORTE|NORD)\b`), "N"}, {regexp.MustCompile(`\b(?:SOUTH|SUD|SUR|SUL)\b`), "S"},
-		{regexp.MustCompile(`\b(?:EAST|ESTE|LESTE|EST|OST)\b`), "E"}, {regexp.MustCompile(`\b(?:WEST|OUEST|OESTE|OVEST)\b`), "W"},
+		{lazyregexp.New(`\b(?:LATITUDE|LAT|GEO)\b[.:=]?`), " "}, {lazyregexp.New(`\b(?:LONGITUDE|LONG|LON|LNG)\b[.:=]?`), " ; "},
+		{lazyregexp.New(`\b(?:NORTH|NORTE|NORD)\b`), "N"}, {lazyregexp.New(`\b(?:SOUTH|SUD|SUR|SUL)\b`), "S"},
+		{lazyregexp.New(`\b(?:EAST|ESTE|LESTE|EST|OST)\b`), "E"}, {lazyregexp.New(`\b(?:WEST|OUEST|OESTE|OVEST)\b`), "W"},
 	}
-	colon        = regexp.MustCompile(`(\d):(\d)`)
-	point        = regexp.MustCompile(`\d\.\d`)
-	decimalComma = regexp.MustCompile(`(\d),(\d)`)
-	hyphen       = regexp.MustCompile(`(\d)-(\d)`)
-	token        = regexp.MustCompile(`^([-+]?\d+(?:\.\d+)?)|^([°'"])|^([NSEWO])|^([;/|,])`)
-	gridForm     = regexp.MustCompile(`^(?:\d{1,2}[A-Z]|[ABYZ])[A-Z]{2}\d*$`)
-	noZoneForm   = regexp.MustCompile(`^[A-HJ-NP-Z][A-HJ-NP-V](?:\d\d){2,5}$`)
-	digitGroups  = regexp.MustCompile(`(\d+)\s+(\d+)$`)
+	colon        = lazyregexp.New(`(\d):(\d)`)
+	point        = lazyregexp.New(`\d\.\d`)
+	decimalComma = lazyregexp.New(`(\d),(\d)`)
+	hyphen       = lazyregexp.New(`(\d)-(\d)`)
+	token        = lazyregexp.New(`^([-+]?\d+(?:\.\d+)?)|^([°'"])|^([NSEWO])|^([;/|,])`)
+	gridForm     = lazyregexp.New(`^(?:\d{1,2}[A-Z]|[ABYZ])[A-Z]{2}\d*$`)
+	noZoneForm   = lazyregexp.New(`^[A-HJ-NP-Z][A-HJ-NP-V](?:\d\d){2,5}$`)
+	digitGroups  = lazyregexp.New(`(\d+)\s+(\d+)$`)
 )
 
 // plainSigns normalises a text to upper-case ASCII and the degree sign, and replaces the names of
@@ -96,7 +98,7 @@ func plainSigns(text string) string {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "''", `"`), "Ü", "U")
 	text = strings.Join(strings.Fields(text), " ")
 	for _, s := range sides {
-		text = s.word.ReplaceAllString(text, s.side)
+		text = s.word().ReplaceAllString(text, s.side)
 	}
 	return strings.Trim(text, " ;/,.")
 }
@@ -104,10 +106,10 @@ func plainSigns(text string) string {
 // grid reads a grid reference; ok is false if the text has another form.
 func grid(text string) (p Place, ok bool, err error) {
 	squeezed := strings.ReplaceAll(text, " ", "")
-	if noZoneForm.MatchString(squeezed) {
+	if noZoneForm().MatchString(squeezed) {
 		return p, true, NoZone
 	}
-	if !gridForm.MatchString(squeezed) {
+	if !gridForm().MatchString(squeezed) {
 		return p, false, nil
 	}
 	if p.Lat, p.Lon, p.Size, err = ParseMGRS(text); errors.Is(err, ErrNotMGRS) {
@@ -135,16 +137,16 @@ type typedTokens struct {
 
 func tokens(text string) (t typedTokens, err error) {
 	t.near = -1
-	if colon.MatchString(text) {
+	if colon().MatchString(text) {
 		text, t.marked = strings.ReplaceAll(text, ":", " "), true
 	}
-	if point.MatchString(text) {
+	if point().MatchString(text) {
 		text = strings.ReplaceAll(text, ",", " ; ")
-	} else if decimalComma.MatchString(text) {
-		text, t.comma = decimalComma.ReplaceAllString(decimalComma.ReplaceAllString(text, "$1.$2"), "$1.$2"), true
+	} else if decimalComma().MatchString(text) {
+		text, t.comma = decimalComma().ReplaceAllString(decimalComma().ReplaceAllString(text, "$1.$2"), "$1.$2"), true
 	}
 	if strings.Count(text, "N")+strings.Count(text, "S") == 1 && strings.ContainsAny(text, "EWO") {
-		text = hyphen.ReplaceAllString(hyphen.ReplaceAllString(text, "$1 $2"), "$1 $2")
+		text = hyphen().ReplaceAllString(hyphen().ReplaceAllString(text, "$1 $2"), "$1 $2")
 	}
 	group, glued := 0, false
 	for len(text) > 0 {
@@ -152,7 +154,7 @@ func tokens(text string) (t typedTokens, err error) {
 			text, glued = text[1:], false
 			continue
 		}
-		m := token.FindStringSubmatch(text)
+		m := token().FindStringSubmatch(text)
 		if m == nil {
 			return t, t.none()
 		}

@@ -3,8 +3,9 @@ package report
 import (
 	"fmt"
 	"log/slog"
-	"regexp"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // Quiet is the ReplaceAttr function of the node's log handlers. Errors from strconv, time, url
@@ -23,12 +24,12 @@ func Quiet(_ []string, a slog.Attr) slog.Attr {
 
 // coordinatePattern matches decimal degrees (a single number with four or more decimals, or a
 // pair with two or more), degrees and minutes, and MGRS references.
-var coordinatePattern = regexp.MustCompile(`[-+]?\b[0-9]{1,3}\.[0-9]{4,}\b|[-+]?\b[0-9]{1,3}\.[0-9]{2,}[,; /]+[-+]?[0-9]{1,3}\.[0-9]{2,}\b|` +
+var coordinatePattern = lazyregexp.New(`[-+]?\b[0-9]{1,3}\.[0-9]{4,}\b|[-+]?\b[0-9]{1,3}\.[0-9]{2,}[,; /]+[-+]?[0-9]{1,3}\.[0-9]{2,}\b|` +
 	`[0-9]{1,3}°[ 0-9.′″'"]*|\b[0-9]{1,2}[C-HJ-NP-X] ?[A-HJ-NP-Z]{2} ?[0-9]{2,5} ?[0-9]{2,5}\b`)
 
 // procFDPrefix matches the path through which a node opens its data directory (home.Place). It
 // means nothing to a reader.
-var procFDPrefix = regexp.MustCompile(`/proc/self/fd/[0-9]+/`)
+var procFDPrefix = lazyregexp.New(`/proc/self/fd/[0-9]+/`)
 
 // scrubError removes coordinates, and everything between the first quotation mark and the last.
 // With nested quotes, there is no telling which parts are user text.
@@ -37,5 +38,5 @@ func scrubError(s string) string {
 		j := strings.LastIndexAny(s, "\"`")
 		s = s[:i] + `"…"` + s[max(i, j)+1:]
 	}
-	return coordinatePattern.ReplaceAllString(procFDPrefix.ReplaceAllString(s, ""), "(place)")
+	return coordinatePattern().ReplaceAllString(procFDPrefix().ReplaceAllString(s, ""), "(place)")
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // A Redactor replaces identifying data in a text with numbered placeholders, such as host-1.
@@ -77,20 +79,20 @@ func (r *Redactor) Redact(text []byte) []byte {
 // Log is like Redact, for text that contains error messages: log lines, the doctor's findings,
 // or a crash trace. It also removes coordinates and the text that errors quote.
 func (r *Redactor) Log(text []byte) []byte {
-	text = quotedValue.ReplaceAllFunc(text, func(v []byte) []byte {
+	text = quotedValue().ReplaceAllFunc(text, func(v []byte) []byte {
 		i, j := bytes.Index(v, []byte(`\"`)), bytes.LastIndex(v, []byte(`\"`))
 		if i < 0 {
 			return v
 		}
 		return slices.Concat(v[:i], []byte(`\"…`), v[max(i+2, j):])
 	})
-	text = panicLine.ReplaceAllFunc(text, func(line []byte) []byte { return []byte(scrubError(string(line))) })
-	return coordinatePattern.ReplaceAll(r.Redact(text), []byte("(place)"))
+	text = panicLine().ReplaceAllFunc(text, func(line []byte) []byte { return []byte(scrubError(string(line))) })
+	return coordinatePattern().ReplaceAll(r.Redact(text), []byte("(place)"))
 }
 
 var (
-	quotedValue = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"`) // a log attribute's value
-	panicLine   = regexp.MustCompile(`(?m)^\s*panic: .*$`)
+	quotedValue = lazyregexp.New(`"(?:[^"\\\n]|\\.)*"`) // a log attribute's value
+	panicLine   = lazyregexp.New(`(?m)^\s*panic: .*$`)
 )
 
 // redactWords replaces the words registered with Hide.
@@ -142,23 +144,23 @@ func replaceMatches(text []byte, pattern *regexp.Regexp, replace func(m []int) (
 
 var (
 	// failedPath matches the path in a file system error, which may contain spaces.
-	failedPath = regexp.MustCompile(`\b[a-z]+ (/[^\n"]+?): `)
+	failedPath = lazyregexp.New(`\b[a-z]+ (/[^\n"]+?): `)
 	// quotedPath and userPath match paths below directories whose entries users name.
-	quotedPath = regexp.MustCompile(`"(/(?:` + userDirs + `)/[^"\n]*)"`)
-	userPath   = regexp.MustCompile(`(/(?:` + userDirs + `)/[^\s"'<>|:,;()]+)`)
+	quotedPath = lazyregexp.New(`"(/(?:` + userDirs + `)/[^"\n]*)"`)
+	userPath   = lazyregexp.New(`(/(?:` + userDirs + `)/[^\s"'<>|:,;()]+)`)
 )
 
 const userDirs = `home|media|mnt|run/media|srv|Users|Volumes`
 
 // redactPaths replaces paths below userDirs.
 func (r *Redactor) redactPaths(text []byte) []byte {
-	text = replaceGroups(text, failedPath, func(path string) (string, bool) {
-		if !userPath.MatchString(path) {
+	text = replaceGroups(text, failedPath(), func(path string) (string, bool) {
+		if !userPath().MatchString(path) {
 			return "", false
 		}
 		return r.placeholder("path", path), true
 	})
-	for _, p := range []*regexp.Regexp{quotedPath, userPath} {
+	for _, p := range []*regexp.Regexp{quotedPath(), userPath()} {
 		text = replaceGroups(text, p, func(path string) (string, bool) { return r.placeholder("path", path), true })
 	}
 	return text
@@ -186,22 +188,22 @@ func replaceGroups(text []byte, pattern *regexp.Regexp, replace func(string) (st
 
 // hostPatterns match the places where Go's errors contain host or account names. Each capture
 // group is one name.
-var hostPatterns = []*regexp.Regexp{
-	regexp.MustCompile(`\blookup ([^\s":]+)(?:: | on )`),                               // net.DNSError
-	regexp.MustCompile(`\baddress ([^\s":]+): (?:missing port|too many)`),              // net.AddrError
-	regexp.MustCompile(`://(?:([^\s/"@]+)@)?([^\s/":?#\[\]]+)`),                        // url.Error
-	regexp.MustCompile(`\bvalid for (.+), not ([^\s":]+)`),                             // x509.HostnameError
-	regexp.MustCompile(`\bwanted to match ([^\s":]+)`),                                 // x509.HostnameError
-	regexp.MustCompile(`\binvalid (?:[A-Z]+ address|port): ([^\s":]+)`),                // net.ParseError
-	regexp.MustCompile(`\bunknown (?:user|group|userid|groupid) ([^\s":]+)`),           // os/user
-	regexp.MustCompile(`([\w.+-]+@[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)*\.[A-Za-z]{2,})\b`), // mail, and accounts written like it
-	regexp.MustCompile(`\b([A-Za-z0-9-]+\.local)\b`),
+var hostPatterns = []func() *regexp.Regexp{
+	lazyregexp.New(`\blookup ([^\s":]+)(?:: | on )`),                               // net.DNSError
+	lazyregexp.New(`\baddress ([^\s":]+): (?:missing port|too many)`),              // net.AddrError
+	lazyregexp.New(`://(?:([^\s/"@]+)@)?([^\s/":?#\[\]]+)`),                        // url.Error
+	lazyregexp.New(`\bvalid for (.+), not ([^\s":]+)`),                             // x509.HostnameError
+	lazyregexp.New(`\bwanted to match ([^\s":]+)`),                                 // x509.HostnameError
+	lazyregexp.New(`\binvalid (?:[A-Z]+ address|port): ([^\s":]+)`),                // net.ParseError
+	lazyregexp.New(`\bunknown (?:user|group|userid|groupid) ([^\s":]+)`),           // os/user
+	lazyregexp.New(`([\w.+-]+@[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)*\.[A-Za-z]{2,})\b`), // mail, and accounts written like it
+	lazyregexp.New(`\b([A-Za-z0-9-]+\.local)\b`),
 }
 
 // redactHosts replaces host names. It leaves IP addresses to redactAddresses.
 func (r *Redactor) redactHosts(text []byte) []byte {
 	for _, p := range hostPatterns {
-		text = replaceGroups(text, p, func(s string) (string, bool) {
+		text = replaceGroups(text, p(), func(s string) (string, bool) {
 			if _, err := netip.ParseAddr(s); err == nil || s == "localhost" {
 				return "", false
 			}
@@ -213,17 +215,17 @@ func (r *Redactor) redactHosts(text []byte) []byte {
 
 var (
 	// colonRun matches text that may contain an IPv6 or MAC address.
-	colonRun   = regexp.MustCompile(`[0-9a-fA-F.:]*:[0-9a-fA-F.:]*:[0-9a-fA-F.:]*(?:%(?:25)?[0-9A-Za-z._-]+)?`)
-	macAddress = regexp.MustCompile(`^(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}$`)
-	dotted     = regexp.MustCompile(`[0-9]+(?:\.[0-9]+){3,}`)
-	arpa       = regexp.MustCompile(`(?i)(?:[0-9a-f]\.){16,32}ip6\.arpa`)
+	colonRun   = lazyregexp.New(`[0-9a-fA-F.:]*:[0-9a-fA-F.:]*:[0-9a-fA-F.:]*(?:%(?:25)?[0-9A-Za-z._-]+)?`)
+	macAddress = lazyregexp.New(`^(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}$`)
+	dotted     = lazyregexp.New(`[0-9]+(?:\.[0-9]+){3,}`)
+	arpa       = lazyregexp.New(`(?i)(?:[0-9a-f]\.){16,32}ip6\.arpa`)
 )
 
 // redactAddresses replaces IP and MAC addresses, whatever surrounds them.
 func (r *Redactor) redactAddresses(text []byte) []byte {
-	text = replaceMatches(text, arpa, func(m []int) (string, bool) { return r.placeholder("address", string(text[m[0]:m[1]])), true })
-	text = replaceMatches(text, colonRun, func(m []int) (string, bool) { return r.redactColonRun(string(text[m[0]:m[1]])) })
-	return replaceMatches(text, dotted, func(m []int) (string, bool) {
+	text = replaceMatches(text, arpa(), func(m []int) (string, bool) { return r.placeholder("address", string(text[m[0]:m[1]])), true })
+	text = replaceMatches(text, colonRun(), func(m []int) (string, bool) { return r.redactColonRun(string(text[m[0]:m[1]])) })
+	return replaceMatches(text, dotted(), func(m []int) (string, bool) {
 		parts := strings.Split(string(text[m[0]:m[1]]), ".")
 		a, err := netip.ParseAddr(strings.Join(parts[:4], "."))
 		if err != nil {
@@ -238,7 +240,7 @@ func (r *Redactor) redactAddresses(text []byte) []byte {
 // consists of the letters a to f.
 func (r *Redactor) redactColonRun(run string) (string, bool) {
 	address, _, _ := strings.Cut(run, "%")
-	if macAddress.MatchString(address) {
+	if macAddress().MatchString(address) {
 		return r.placeholder("address", address), true
 	}
 	address = strings.TrimRight(address, ".")

@@ -2,11 +2,11 @@ package rules
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/policy"
 )
 
@@ -38,7 +38,7 @@ func (d Service) previewChanges(versions ...policy.Config) (out Foreseen, err er
 	for _, what := range changes.order {
 		out.Changes = append(out.Changes, what+": "+strings.Join(changes.names[what], ", "))
 		for _, name := range changes.names[what] {
-			plain.add(sourceGroup.ReplaceAllString(what, ""), name)
+			plain.add(sourceGroup().ReplaceAllString(what, ""), name)
 		}
 	}
 	for _, what := range plain.order {
@@ -51,7 +51,7 @@ func (d Service) previewChanges(versions ...policy.Config) (out Foreseen, err er
 }
 
 // sourceGroup matches the end of a line of policy.Changes.
-var sourceGroup = regexp.MustCompile(` \(group [^ ]+\)$`)
+var sourceGroup = lazyregexp.New(` \(group [^ ]+\)$`)
 
 // add records a change that is a whole clause.
 func (f *Foreseen) add(clause string) {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/lang"
 )
 
@@ -20,7 +20,7 @@ const (
 )
 
 // wordLine matches one entry of a lang/en.mjs file: its key, and the rest of its line.
-var wordLine = regexp.MustCompile(`(?m)^  '([^']+)':(.*)$`)
+var wordLine = lazyregexp.New(`(?m)^  '([^']+)':(.*)$`)
 
 // addLanguages generates a module for each other language beside every lang/en.mjs of the web
 // app. It has the same keys as the English module, so a browser downloads only the translations
@@ -40,7 +40,7 @@ func addLanguages(files map[string][]byte) error {
 		if !strings.HasSuffix("/"+name, "/lang/en.mjs") {
 			continue
 		}
-		lines := wordLine.FindAllSubmatch(files[name], -1)
+		lines := wordLine().FindAllSubmatch(files[name], -1)
 		for _, l := range others {
 			all, subset := l.Page, lang.Words{}
 			if strings.HasPrefix(name, "door/") {

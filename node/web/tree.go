@@ -9,11 +9,12 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"sort"
 	"strings"
 	"sync"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // Placeholders in the document: the tree's path prefix, and the links that
@@ -146,14 +147,14 @@ func treeHash(files map[string][]byte) string {
 }
 
 // staticImport finds what a module needs before it runs; import() is not that.
-var staticImport = regexp.MustCompile(`(?m)^(?:import|export)\s(?:[^;'()]*\sfrom\s)?'(\.[^']+)';`)
+var staticImport = lazyregexp.New(`(?m)^(?:import|export)\s(?:[^;'()]*\sfrom\s)?'(\.[^']+)';`)
 
 // preloads links every module that the entry needs before it runs. The document
 // names the entry itself, and all others are fetched when asked for.
 func preloads(files map[string][]byte) []byte {
 	names := []string{"app.mjs"}
 	for i := 0; i < len(names); i++ {
-		for _, m := range staticImport.FindAllSubmatch(files[names[i]], -1) {
+		for _, m := range staticImport().FindAllSubmatch(files[names[i]], -1) {
 			if name := path.Join(path.Dir(names[i]), string(m[1])); !slices.Contains(names, name) {
 				names = append(names, name)
 			}

@@ -458,7 +458,7 @@ func wordsOf(t *testing.T, name string) map[string]string {
 		t.Fatal(err)
 	}
 	have := make(map[string]string)
-	for _, m := range wordLine.FindAllSubmatch(data, -1) {
+	for _, m := range wordLine().FindAllSubmatch(data, -1) {
 		if _, twice := have[string(m[1])]; twice {
 			t.Errorf("%s: %q stands twice", name, m[1])
 		}

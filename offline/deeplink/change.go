@@ -5,10 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/lazyregexp"
 )
 
 const (
@@ -120,12 +120,12 @@ func OpenChange(text string, network identity.NetworkID, authenticate func(comma
 	return w.Change, nil
 }
 
-var changeText = regexp.MustCompile(changePrefix + `[A-Z2-7]*`)
+var changeText = lazyregexp.New(changePrefix + `[A-Z2-7]*`)
 
 // truncated reports whether a config link is shorter than its header says.
 func truncated(text string) bool {
 	const headChars = 16
-	payload := changeText.FindString(strings.ToUpper(squeeze(text).text))
+	payload := changeText().FindString(strings.ToUpper(squeeze(text).text))
 	if len(payload) < headChars {
 		return payload != ""
 	}

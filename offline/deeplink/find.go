@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/typed"
 )
 
@@ -25,13 +25,13 @@ var ErrTwoLinks = fmt.Errorf("there are two different links in it: keep the one 
 
 var (
 	// quoted matches the prefix that mail programs put before a quoted line.
-	quoted = regexp.MustCompile(`(?m)^[ \t]*(?:[>|][ \t]?)+`)
+	quoted = lazyregexp.New(`(?m)^[ \t]*(?:[>|][ \t]?)+`)
 	// softBreak matches a line break that mail inserted into a long line (RFC 2045, 6.7).
-	softBreak = regexp.MustCompile(`=[ \t]*\r?\n`)
+	softBreak = lazyregexp.New(`=[ \t]*\r?\n`)
 	// linkPrefix matches a link up to its frame, in a text without white space.
-	linkPrefix = regexp.MustCompile(`(?i)(?:outrider://c/?|https?://[a-z0-9.:%\[\]-]+/c/?)(?:#|%23)`)
+	linkPrefix = lazyregexp.New(`(?i)(?:outrider://c/?|https?://[a-z0-9.:%\[\]-]+/c/?)(?:#|%23)`)
 	// sixWords matches the form of a generated password.
-	sixWords = regexp.MustCompile(`(?i)\b[a-z]{4,7}(?:-[a-z]{4,7}){5}\b`)
+	sixWords = lazyregexp.New(`(?i)\b[a-z]{4,7}(?:-[a-z]{4,7}){5}\b`)
 )
 
 // Find extracts a link and its password from a text as people forward it: in quotes or
@@ -45,7 +45,7 @@ func Find(text string) (Found, error) {
 	if len(text) > maxLink {
 		return Found{}, fmt.Errorf("deeplink: read link: %d bytes: %w", len(text), ErrTooLarge)
 	}
-	text = quoted.ReplaceAllString(softBreak.ReplaceAllString(text, ""), "")
+	text = quoted().ReplaceAllString(softBreak().ReplaceAllString(text, ""), "")
 	frame, err := squeeze(text).frame()
 	if err != nil {
 		return Found{}, err
@@ -78,7 +78,7 @@ func squeeze(text string) squeezed {
 
 // frame returns the frame that the text's links hold. It fails if they hold different frames.
 func (s squeezed) frame() ([]byte, error) {
-	heads := linkPrefix.FindAllStringIndex(s.text, -1)
+	heads := linkPrefix().FindAllStringIndex(s.text, -1)
 	if len(heads) == 0 {
 		return s.bare()
 	}
@@ -174,7 +174,7 @@ func decodePayload(payload string) ([]byte, error) {
 // passwordIn returns the generated password in a text, or "" unless there is exactly one.
 func passwordIn(text string) string {
 	found := map[string]bool{}
-	for _, words := range sixWords.FindAllString(text, -1) {
+	for _, words := range sixWords().FindAllString(text, -1) {
 		if p, ok := generated(bytes.Split([]byte(words), []byte("-"))); ok {
 			found[p] = true
 		}

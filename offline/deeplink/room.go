@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/lazyregexp"
 )
 
 // RoomScheme begins every link about a group or room. These links are not encrypted, because
@@ -82,7 +82,7 @@ func RoomLink[T AboutRoom](v T) (string, error) {
 	return link, nil
 }
 
-var roomHead = regexp.MustCompile(`(?i)outrider://r/?(?:#|%23)([a-z2-7]*)`)
+var roomHead = lazyregexp.New(`(?i)outrider://r/?(?:#|%23)([a-z2-7]*)`)
 
 // FindRoomLink decodes the first room link in a text, as tolerantly as Find. Its errors are fit
 // to show to users.
@@ -90,7 +90,7 @@ func FindRoomLink[T AboutRoom](text string) (v T, err error) {
 	if len(text) > MaxRoomLink {
 		return v, ErrNoRoomLink
 	}
-	found := roomHead.FindStringSubmatch(squeeze(quoted.ReplaceAllString(softBreak.ReplaceAllString(text, ""), "")).text)
+	found := roomHead().FindStringSubmatch(squeeze(quoted().ReplaceAllString(softBreak().ReplaceAllString(text, ""), "")).text)
 	if found == nil {
 		return v, ErrNoRoomLink
 	}

@@ -4,11 +4,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/typed"
 )
 
@@ -60,7 +60,7 @@ func (e *SheetError) Is(err error) bool { return err == ErrSheet }
 func ReadSheet(text string) (secret [32]byte, err error) {
 	text = lineEnds.Replace(typed.Plain(text))
 	if strings.Contains(text, "<") {
-		text = tags.ReplaceAllString(items.ReplaceAllString(text, " "), "\n\n")
+		text = tags().ReplaceAllString(items().ReplaceAllString(text, " "), "\n\n")
 	}
 	all := sheetWords(text)
 	if secret, err = fromWords(all); err == nil {
@@ -69,7 +69,7 @@ func ReadSheet(text string) (secret [32]byte, err error) {
 	// Other text may surround the phrase, so try each paragraph. If none decodes, report the
 	// error of the one with the largest share of listed words.
 	best := countListed(all) * 10 / max(1, len(all))
-	for _, part := range blank.Split(text, -1) {
+	for _, part := range blank().Split(text, -1) {
 		list := sheetWords(part)
 		s, e := fromWords(list)
 		if e == nil {
@@ -86,9 +86,9 @@ func ReadSheet(text string) (secret [32]byte, err error) {
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 var (
-	items = regexp.MustCompile(`(?i)</?(?:li|b|strong|em|i|span|font|code)\b[^>]*>`) // HTML tags that do not end a paragraph
-	tags  = regexp.MustCompile(`(?is)<style.*?</style>|<[^>]*>`)
-	blank = regexp.MustCompile(`\n[ \t]*\n`)
+	items = lazyregexp.New(`(?i)</?(?:li|b|strong|em|i|span|font|code)\b[^>]*>`) // HTML tags that do not end a paragraph
+	tags  = lazyregexp.New(`(?is)<style.*?</style>|<[^>]*>`)
+	blank = lazyregexp.New(`\n[ \t]*\n`)
 )
 
 func sheetWords(text string) []string {

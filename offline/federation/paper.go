@@ -5,9 +5,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/typed"
 )
 
@@ -31,7 +31,7 @@ var (
 	ErrAltered = errors.New("it is damaged, or was changed after it was signed")
 )
 
-var paperBlock = regexp.MustCompile(`(?s)-----BEGIN ` + paperType + `-----(.*?)-----END ` + paperType + `-----`)
+var paperBlock = lazyregexp.New(`(?s)-----BEGIN ` + paperType + `-----(.*?)-----END ` + paperType + `-----`)
 
 // ReadPaper decodes the output of Paper, and tolerates what editors and mail programs do to a
 // text. For an offer alone, the result's Answer.Root is nil.
@@ -41,7 +41,7 @@ func ReadPaper(file []byte) (a Agreement, err error) {
 	}
 	var halves [][]byte
 	text := typed.Loose(file)
-	for _, m := range paperBlock.FindAllStringSubmatch(text, 3) {
+	for _, m := range paperBlock().FindAllStringSubmatch(text, 3) {
 		raw, err := base64.StdEncoding.DecodeString(strings.Map(keepBase64, m[1]))
 		if err != nil {
 			return a, ErrAltered

@@ -2,13 +2,12 @@ package federation
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/roster"
 )
 
@@ -104,9 +103,7 @@ func (w Word) From(network identity.NetworkID, agreement Sum) bool {
 	return false
 }
 
-var labelForm = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]*$`)
-})
+var labelForm = lazyregexp.New(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]*$`)
 
 // ValidLabel reports whether label may follow the @ in a user's name.
 func ValidLabel(label string) bool {

@@ -7,10 +7,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/policy"
 	"outrider/offline/table"
 	"outrider/offline/typed"
@@ -151,7 +151,7 @@ func (l *List) dropNonPeople(head table.Row, rows []table.Row) (people []table.R
 
 // converted matches cells that a spreadsheet program has replaced: a date, which it makes of
 // text such as 1-2, or an error value such as #REF!.
-var converted = regexp.MustCompile(`^(\d{4}-\d\d-\d\d[ T].*|\d\d?[./]\d\d?[./]\d{4}|\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|#[A-Z][A-Z/0]+[!?]?)$`)
+var converted = lazyregexp.New(`^(\d{4}-\d\d-\d\d[ T].*|\d\d?[./]\d\d?[./]\d{4}|\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|#[A-Z][A-Z/0]+[!?]?)$`)
 
 // person reads one row. The person's name is the callsign if there is one, else the name
 // column, else the first and last name. "Surname, Name" in the name column is reordered.
@@ -167,7 +167,7 @@ func (l *List) person(r table.Row) (p Person, err error) {
 			if cell != "-" || c.Use != group {
 				l.note("line %d: %.40q in column %s is read as empty", r.Line, cell, c.Letter)
 			}
-		case converted.MatchString(cell):
+		case converted().MatchString(cell):
 			return p, fmt.Errorf("column %s has the date or formula error %.40q; format the column as text and type it again", c.Letter, cell)
 		case c.Use == group:
 			if err := l.addGroups(&p, c, cell); err != nil {

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // Limits of a report form.
@@ -18,13 +18,8 @@ const (
 )
 
 var (
-	// These patterns are compiled on first use: at start-up they would slow down every command.
-	formName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\pL\pN][\pL\pN -]{0,23}$`)
-	})
-	formLabel = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^\pL[^:]*$`)
-	})
+	formName  = lazyregexp.New(`^[\pL\pN][\pL\pN -]{0,23}$`)
+	formLabel = lazyregexp.New(`^\pL[^:]*$`)
 
 	builtInForms    = []string{"MEDEVAC", "SALUTE", "SITREP"}
 	formPrecedences = []string{"routine", "priority", "immediate", "flash"}

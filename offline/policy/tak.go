@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"outrider/mesh/envelope/room"
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/typed"
 )
 
@@ -123,17 +122,12 @@ type Preference struct {
 }
 
 var (
-	// The long patterns are compiled on first use: at start-up they would slow down every command.
-	preferenceLine = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^([\w.-]{1,100})(?::(string|int|long|float))? *= *(.*)$`)
-	})
-	decimal = regexp.MustCompile(`^-?\d{1,20}(\.\d{1,20})?$`)
+	preferenceLine = lazyregexp.New(`^([\w.-]{1,100})(?::(string|int|long|float))? *= *(.*)$`)
+	decimal        = lazyregexp.New(`^-?\d{1,20}(\.\d{1,20})?$`)
 	// These would cut a client off from its node or its profile, install software, or put a
 	// secret in a policy.
-	reservedPreference = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)password|passphrase|calocation|certificatelocation|updateserver|^api\w*port$|` +
-			`^(bestDeviceUID|deviceProfileEnableOnConnect|locationCallsign|locationTeam|atakRoleType|prefs_enable_channels)$`)
-	})
+	reservedPreference = lazyregexp.New(`(?i)password|passphrase|calocation|certificatelocation|updateserver|^api\w*port$|` +
+		`^(bestDeviceUID|deviceProfileEnableOnConnect|locationCallsign|locationTeam|atakRoleType|prefs_enable_channels)$`)
 	errPreference = errors.New("give KEY=VALUE, or KEY:TYPE=VALUE with a value of the type string, int, long or float, or none")
 )
 
@@ -157,7 +151,7 @@ func parsePreference(line string) (p Preference, err error) {
 	case kind == "" && (p.Value == "true" || p.Value == "false"):
 		p.Class = "Boolean"
 	}
-	if err != nil || p.Class == "Float" && !decimal.MatchString(p.Value) {
+	if err != nil || p.Class == "Float" && !decimal().MatchString(p.Value) {
 		return p, errPreference
 	}
 	return p, nil

@@ -3,10 +3,11 @@ package table
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // The serial dates of the years 2000 and 2100.
@@ -17,7 +18,7 @@ func serial(days float64) time.Time {
 	return time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC).Add(time.Duration(math.Round(days*86400)) * time.Second)
 }
 
-var localDate = regexp.MustCompile(`^(\d{1,2})([/.])(\d{1,2})[/.](\d{4}|\d\d),? +(\d.*)$`)
+var localDate = lazyregexp.New(`^(\d{1,2})([/.])(\d{1,2})[/.](\d{4}|\d\d),? +(\d.*)$`)
 
 // Dates finds out how a column writes its dates with times. convert rewrites a cell as
 // 2006-01-02 15:04:05, and leaves alone what it cannot read; how is empty if it changes
@@ -36,7 +37,7 @@ func Dates(heading string, cells []string) (convert func(string) string, how str
 	monthFirst := says("m/d/y")
 	example := ""
 	for _, cell := range cells {
-		if m := localDate.FindStringSubmatch(cell); m != nil {
+		if m := localDate().FindStringSubmatch(cell); m != nil {
 			a, _ := strconv.Atoi(m[1])
 			b, _ := strconv.Atoi(m[3])
 			dayFirst, monthFirst = dayFirst || a > 12 || m[2] == ".", monthFirst || b > 12
@@ -59,7 +60,7 @@ func Dates(heading string, cells []string) (convert func(string) string, how str
 }
 
 func isoDate(cell, order string) string {
-	if m := localDate.FindStringSubmatch(cell); m != nil {
+	if m := localDate().FindStringSubmatch(cell); m != nil {
 		for _, clock := range []string{"15:04:05", "15:04", "3:04:05 PM", "3:04 PM"} {
 			if t, err := time.Parse(order+"2006"[4-len(m[4]):]+" "+clock, m[1]+"/"+m[3]+"/"+m[4]+" "+strings.ToUpper(m[5])); err == nil {
 				return t.Format(time.DateTime)

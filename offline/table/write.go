@@ -1,17 +1,18 @@
 package table
 
 import (
-	"regexp"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // nonText matches what a spreadsheet might read as a formula, number, date, boolean or error.
-var nonText = regexp.MustCompile(`^\PL|^(?i:true|false)\s*$|^(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[\s\-/.,]*\d`)
+var nonText = lazyregexp.New(`^\PL|^(?i:true|false)\s*$|^(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[\s\-/.,]*\d`)
 
 // AsText prefixes an apostrophe if a spreadsheet would read user text as another type; grid
 // 0451 must not become 451. A program recovers the text by removing one leading apostrophe.
 func AsText(cell string) string {
-	if nonText.MatchString(cell) {
+	if nonText().MatchString(cell) {
 		return "'" + cell
 	}
 	return cell

@@ -11,10 +11,11 @@ import (
 	"io/fs"
 	"math"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // Limits of a workbook (ECMA-376, SpreadsheetML).
@@ -176,14 +177,14 @@ func readWorkbook(raw []byte, formatted bool) (*Table, error) {
 	return new(Table), nil
 }
 
-var formatLiterals = regexp.MustCompile(`"[^"]*"|\[[^\]]*\]|\\.|(?i:general|standard)`)
+var formatLiterals = lazyregexp.New(`"[^"]*"|\[[^\]]*\]|\\.|(?i:general|standard)`)
 
 // readStyles reads the number format of each style.
 func (w *workbook) readStyles() error {
 	custom, ofCells := map[string]style{}, false
 	return w.walk("xl/styles.xml", map[string]handler{
 		"numFmt": attributes(func(a map[string]string) {
-			custom[a["numFmtId"]] = style{strings.ContainsAny(formatLiterals.ReplaceAllString(a["formatCode"], ""), "ymdhYMDH"), a["formatCode"]}
+			custom[a["numFmtId"]] = style{strings.ContainsAny(formatLiterals().ReplaceAllString(a["formatCode"], ""), "ymdhYMDH"), a["formatCode"]}
 		}),
 		"cellXfs": attributes(func(map[string]string) { ofCells = true }),
 		"xf": attributes(func(a map[string]string) {

@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/internal/cursor"
 	"outrider/atak/object"
+	"outrider/mesh/lazyregexp"
 )
 
 const (
@@ -26,11 +26,11 @@ const (
 )
 
 // deviceUID matches the uids of devices, and none of the names that clients give to built-in chats.
-var deviceUID = regexp.MustCompile(`^\w+-[\w.:-]+$`)
+var deviceUID = lazyregexp.New(`^\w+-[\w.:-]+$`)
 
 // Valid reports whether a device can be shown under its own uid.
 func Valid(uid string) bool {
-	return len(uid) <= 64 && deviceUID.MatchString(uid) && !object.Reserved(uid)
+	return len(uid) <= 64 && deviceUID().MatchString(uid) && !object.Reserved(uid)
 }
 
 // UIDs holds the claims to device uids that one user knows of. Users and tracks are identified by

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/mesh/lazyregexp"
 )
 
 // maxMeta limits the JSON of a file's Meta, in bytes.
@@ -203,10 +204,10 @@ var ErrAttachment = errors.New("an attachment was not shared")
 // maxAttachments limits the attachments of one marker.
 const maxAttachments = 64
 
-var hashPattern = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
+var hashPattern = lazyregexp.New(`\b[0-9a-f]{64}\b`)
 
 // Attachments returns the hashes of the files that a marker names, at most 64. Clients write the
 // list as JSON or without quotes.
 func Attachments(e *cot.Event) []string {
-	return hashPattern.FindAllString(strings.ToLower(e.Find("attachment_list").Attr("hashes")), maxAttachments)
+	return hashPattern().FindAllString(strings.ToLower(e.Find("attachment_list").Attr("hashes")), maxAttachments)
 }

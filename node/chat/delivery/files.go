@@ -306,7 +306,7 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 		return chat.File{}, f
 	}
 	v := chat.File{Name: f.Name, Preview: f.Preview, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
-	v.Screenshot = f.Screenshot || screenshotName.MatchString(f.Name)
+	v.Screenshot = f.Screenshot || screenshotName().MatchString(f.Name)
 	v.Filed = f.Filed
 	v.Reduced = f.Reduced
 	v.OnRequest = f.OnRequest

@@ -2,15 +2,16 @@ package note
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
-var versionForm = regexp.MustCompile(`^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
+var versionForm = lazyregexp.New(`^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 
 // GoodVersion reports whether s is like 1.2.3 or 1.2.3-rc.1.
-func GoodVersion(s string) bool { return len(s) <= 64 && versionForm.MatchString(s) }
+func GoodVersion(s string) bool { return len(s) <= 64 && versionForm().MatchString(s) }
 
 // Newer reports whether version a comes after b, by Semantic Versioning 2.0.0, rule 11. An
 // invalid version, such as that of an unstamped build, comes before all valid ones.

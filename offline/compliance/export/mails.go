@@ -10,12 +10,12 @@ import (
 	"io/fs"
 	"mime/quotedprintable"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
 
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/compliance"
 	"outrider/offline/compliance/inquiry"
 )
@@ -131,13 +131,13 @@ func atom(s string) string {
 	return b.String()
 }
 
-var plainWords = regexp.MustCompile(`^[A-Za-z0-9]+( [A-Za-z0-9]+)*$`)
+var plainWords = lazyregexp.New(`^[A-Za-z0-9]+( [A-Za-z0-9]+)*$`)
 
 // phrase encodes s for a header field. Unless s is short plain text, it becomes RFC 2047
 // encoded words of at most wordBytes bytes of s each. Package mime is not used, because it
 // would pass through text that merely looks like an encoded word.
 func phrase(s string, wordBytes int) string {
-	if len(s) <= wordBytes && plainWords.MatchString(s) {
+	if len(s) <= wordBytes && plainWords().MatchString(s) {
 		return s
 	}
 	var words []string

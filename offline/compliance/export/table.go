@@ -3,9 +3,9 @@ package export
 import (
 	"bufio"
 	"io"
-	"regexp"
 	"strconv"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/offline/compliance"
 	"outrider/offline/compliance/inquiry"
 	sheet "outrider/offline/table"
@@ -52,11 +52,11 @@ func (t table) Add(_ []byte, r *compliance.Record) error {
 	)
 }
 
-var formula = regexp.MustCompile(`^[\s\pZ\pC]*[=+\-@＝＋－＠]|^[\t\r\n]`)
+var formula = lazyregexp.New(`^[\s\pZ\pC]*[=+\-@＝＋－＠]|^[\t\r\n]`)
 
 // escapeFormula prefixes an apostrophe if a spreadsheet would evaluate cell as a formula.
 func escapeFormula(cell string) string {
-	if formula.MatchString(cell) {
+	if formula().MatchString(cell) {
 		return "'" + cell
 	}
 	return cell

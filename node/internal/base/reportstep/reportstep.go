@@ -3,11 +3,11 @@
 package reportstep
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // The kinds of Step.
@@ -44,11 +44,8 @@ type Step struct {
 	Version    uint64   // of the SOS, as the step's author saw it
 }
 
-// stepText is compiled on first use: at start-up it would slow down every command.
-var stepText = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(TAKEN|DONE|REOPENED|CANCELLED): ([\pL\pN][\pL\pN -]{0,23}?) from (.{0,200}), \d{6}Z\n` +
-		`Step ([a-z2-7]{4})(?: of ([a-z2-7]{8})\.([0-9a-z]{1,12}))?(?: after((?: [a-z2-7]{4}){1,100}))?$`)
-})
+var stepText = lazyregexp.New(`^(TAKEN|DONE|REOPENED|CANCELLED): ([\pL\pN][\pL\pN -]{0,23}?) from (.{0,200}), \d{6}Z\n` +
+	`Step ([a-z2-7]{4})(?: of ([a-z2-7]{8})\.([0-9a-z]{1,12}))?(?: after((?: [a-z2-7]{4}){1,100}))?$`)
 
 // Text returns the text of a step for a report that was sent at the given time.
 func (s Step) Text(sent time.Time) string {

@@ -2,11 +2,11 @@ package apierr
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
+	"outrider/mesh/lazyregexp"
 	"outrider/node/chat"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
@@ -36,7 +36,7 @@ var sentences = []struct {
 var omittedClasses = []error{ErrConfig, ErrLink, ErrLoopback, ErrConflict, ErrNoNetwork, chat.ErrPassword, chat.ErrState, chat.ErrInvalid}
 
 // packagePrefixes matches the package names that prefix our errors, which mean nothing to a user.
-var packagePrefixes = regexp.MustCompile(`(^|: )(?:(?:admin|api|atak|carry|chat|compliance|config|coresync|deeplink|home|identity|kdf|node|policy|roster|rules|store|uplink): )+`)
+var packagePrefixes = lazyregexp.New(`(^|: )(?:(?:admin|api|atak|carry|chat|compliance|config|coresync|deeplink|home|identity|kdf|node|policy|roster|rules|store|uplink): )+`)
 
 // Sentence returns the user-facing text of an error: a fixed sentence for a common error, and
 // otherwise the chain of causes without package names and uninformative sentinels.
@@ -54,4 +54,4 @@ func Sentence(err error) string {
 }
 
 // Plain removes package prefixes such as "chat: " from an error's text.
-func Plain(text string) string { return packagePrefixes.ReplaceAllString(text, "$1") }
+func Plain(text string) string { return packagePrefixes().ReplaceAllString(text, "$1") }

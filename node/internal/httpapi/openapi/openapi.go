@@ -8,11 +8,11 @@ package openapi
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpapi/httpd"
 )
@@ -53,13 +53,13 @@ func docOf(route httpd.Route) httpd.Doc {
 }
 
 var (
-	wildcard = regexp.MustCompile(`\{(\w+)\}`)
-	word     = regexp.MustCompile(`[a-z0-9]+`)
+	wildcard = lazyregexp.New(`\{(\w+)\}`)
+	word     = lazyregexp.New(`[a-z0-9]+`)
 )
 
 func describe(route httpd.Route, components object) object {
 	doc := docOf(route)
-	words := slices.Delete(word.FindAllString(strings.ToLower(route.Pattern), -1), 1, 2) // without v1
+	words := slices.Delete(word().FindAllString(strings.ToLower(route.Pattern), -1), 1, 2) // without v1
 	security := []object{{"bearer": []string{}}}
 	if route.Audience.Has(httpd.Public) {
 		security = append(security, object{})
@@ -97,7 +97,7 @@ func parameters(route httpd.Route, doc httpd.Doc) []object {
 	header := func(name, description string, schema object) {
 		list = append(list, object{"name": name, "in": "header", "description": description, "schema": schema})
 	}
-	for _, m := range wildcard.FindAllStringSubmatch(route.Pattern, -1) {
+	for _, m := range wildcard().FindAllStringSubmatch(route.Pattern, -1) {
 		list = append(list, object{"name": m[1], "in": "path", "required": true, "schema": text})
 	}
 	for name := range strings.FieldsSeq(doc.Query) {

@@ -6,10 +6,10 @@ import (
 	"html"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/internal/httpapi/httpd"
 )
 
@@ -33,8 +33,8 @@ func Page(routes httpd.Table) []byte {
 }
 
 var (
-	codeSpan = regexp.MustCompile("`([^`]+)`")
-	boldSpan = regexp.MustCompile(`\*\*([^*]+)\*\*`)
+	codeSpan = lazyregexp.New("`([^`]+)`")
+	boldSpan = lazyregexp.New(`\*\*([^*]+)\*\*`)
 )
 
 // textHTML converts the Markdown of httpd.Doc.Text.
@@ -42,8 +42,8 @@ func textHTML(text string) string {
 	if text == "" {
 		return ""
 	}
-	text = codeSpan.ReplaceAllString(html.EscapeString(text), "<code>$1</code>")
-	text = boldSpan.ReplaceAllString(text, "<b>$1</b>")
+	text = codeSpan().ReplaceAllString(html.EscapeString(text), "<code>$1</code>")
+	text = boldSpan().ReplaceAllString(text, "<b>$1</b>")
 	return "<p>" + strings.ReplaceAll(text, "\n\n", "<p>")
 }
 
@@ -80,7 +80,7 @@ func schemaHTML(schema object) string {
 
 func curl(route httpd.Route, doc httpd.Doc) string {
 	method, target, _ := strings.Cut(route.Pattern, " ")
-	target = wildcard.ReplaceAllStringFunc(target, func(name string) string { return "$" + strings.ToUpper(name) })
+	target = wildcard().ReplaceAllStringFunc(target, func(name string) string { return "$" + strings.ToUpper(name) })
 	command := `curl "$NODE` + target + `" -H "Authorization: Bearer $TOKEN"`
 	if route.Audience&^httpd.Admins == 0 && httpd.AdminScopes.Of(route.Pattern) == "" {
 		command = `curl --unix-socket outrider.sock "http://outrider` + target + `"`

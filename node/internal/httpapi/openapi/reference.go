@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/internal/httpapi/httpd"
 )
 
 // generatedBlock matches a generated part of API.md. Its first group lists path prefixes.
-var generatedBlock = regexp.MustCompile(`(?s)<!-- generated: ([^\n]+) -->\n.*?<!-- end -->\n`)
+var generatedBlock = lazyregexp.New(`(?s)<!-- generated: ([^\n]+) -->\n.*?<!-- end -->\n`)
 
 // UpdateReference returns the text of API.md with its generated blocks rewritten. A block is
 //
@@ -26,7 +26,7 @@ var generatedBlock = regexp.MustCompile(`(?s)<!-- generated: ([^\n]+) -->\n.*?<!
 // prefix has no route.
 func UpdateReference(text string, routes httpd.Table) (string, error) {
 	blockOf := map[string]string{} // by prefix: the block's list of prefixes
-	for _, m := range generatedBlock.FindAllStringSubmatch(text, -1) {
+	for _, m := range generatedBlock().FindAllStringSubmatch(text, -1) {
 		for prefix := range strings.FieldsSeq(m[1]) {
 			blockOf[prefix] = m[1]
 		}
@@ -49,8 +49,8 @@ func UpdateReference(text string, routes httpd.Table) (string, error) {
 			errs = append(errs, fmt.Errorf("the prefix %s has no route", prefix))
 		}
 	}
-	return generatedBlock.ReplaceAllStringFunc(text, func(block string) string {
-		prefixes := generatedBlock.FindStringSubmatch(block)[1]
+	return generatedBlock().ReplaceAllStringFunc(text, func(block string) string {
+		prefixes := generatedBlock().FindStringSubmatch(block)[1]
 		return "<!-- generated: " + prefixes + " -->\n\n" + markdown(blocks[prefixes]) + "\n<!-- end -->\n"
 	}), errors.Join(errs...)
 }

@@ -2,14 +2,13 @@ package fieldreport
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"outrider/atak/object"
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/base/reportstep"
@@ -30,14 +29,9 @@ const (
 	symbolLife    = 6 * time.Hour
 )
 
-// These patterns are compiled on first use: at start-up they would slow down every command.
 var (
-	formName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\pL\pN][\pL\pN -]{0,23}$`)
-	})
-	answerLine = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^(?:([1-9]\d?)\. *)?(\pL[^:]{0,39}): *(.+)$`)
-	})
+	formName   = lazyregexp.New(`^[\pL\pN][\pL\pN -]{0,23}$`)
+	answerLine = lazyregexp.New(`^(?:([1-9]\d?)\. *)?(\pL[^:]{0,39}): *(.+)$`)
 )
 
 // parse returns the structure of a text, or nil if it is no report. Lines that an edit has added

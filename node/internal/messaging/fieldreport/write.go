@@ -3,13 +3,13 @@ package fieldreport
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/chat"
 	"outrider/node/position"
 )
@@ -114,7 +114,7 @@ func canonicalLocation(value string) (string, error) {
 	return value, nil
 }
 
-var countedOption = regexp.MustCompile(`^([1-9]\d{0,2}) ?(\D+)$`)
+var countedOption = lazyregexp.New(`^([1-9]\d{0,2}) ?(\D+)$`)
 
 // parseOptions returns how often a value names each option of a field, by name or brevity code.
 func parseOptions(x field, value string) (picked []int, ok bool) {
@@ -126,7 +126,7 @@ func parseOptions(x field, value string) (picked []int, ok bool) {
 	for _, part := range parts {
 		name, n := strings.TrimSpace(part), 1
 		if x.Kind == counts {
-			m := countedOption.FindStringSubmatch(name)
+			m := countedOption().FindStringSubmatch(name)
 			if m == nil {
 				return nil, false
 			}

@@ -3,11 +3,11 @@ package packetradio
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/mesh/steer"
 	"outrider/node/api/wire"
 	"outrider/node/internal/transport/modem"
@@ -17,7 +17,7 @@ import (
 // frames always pass, because nothing else works without them.
 var Classes = []string{"urgent", "messages", "positions", "receipts", "files"}
 
-var validName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,19}$`)
+var validName = lazyregexp.New(`^[a-z][a-z0-9-]{0,19}$`)
 
 // settings are checked wire.RadioSettings.
 type settings struct {
@@ -29,7 +29,7 @@ func check(in wire.RadioSettings) (s settings, err error) {
 	if !slices.Contains(modem.Kinds, modem.Kind(in.Kind)) {
 		return s, errors.New("the kind of radio must be meshtastic, kiss, serial or rnode")
 	}
-	if !validName.MatchString(in.Name) {
+	if !validName().MatchString(in.Name) {
 		return s, errors.New("a radio's name has up to 20 small letters, digits and hyphens, and begins with a letter")
 	}
 	if in.KeyUpMS < 0 || in.KeyUpMS > 60_000 {

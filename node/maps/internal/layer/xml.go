@@ -8,14 +8,15 @@ import (
 	"html"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"outrider/mesh/lazyregexp"
 )
 
 const maxAttributes = 10_000 // of one element; the decoder holds them all
 
-var markup = regexp.MustCompile(`</?[a-zA-Z!][^>]*>`)
+var markup = lazyregexp.New(`</?[a-zA-Z!][^>]*>`)
 
 // An element is an open XML element, with the properties collected from its children.
 type element struct {
@@ -141,7 +142,7 @@ func (r *xmlReader) leave() {
 			r.checkpoints = append(r.checkpoints, shape{properties: named, kind: point, points: [][2]float64{r.path[e.firstPoint]}})
 		}
 	case "description", "desc":
-		parent.Description = strings.Join(strings.Fields(html.UnescapeString(markup.ReplaceAllString(clip(text, 8000), " "))), " ")
+		parent.Description = strings.Join(strings.Fields(html.UnescapeString(markup().ReplaceAllString(clip(text, 8000), " "))), " ")
 	case "color":
 		if c := strings.TrimPrefix(text, "#"); len(c) == 8 { // alpha, blue, green, red
 			parent.Stroke = "#" + c[6:] + c[4:6] + c[2:4]

@@ -9,9 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"sync"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/store/keep"
 )
 
@@ -38,8 +37,7 @@ type Conflict string
 func (c Conflict) Error() string { return string(c) }
 
 // A name is never a number, which stands for a position in the list.
-// Compiled on first use: it takes megabytes, which every command would pay.
-var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\pL[\pL\pN._-]{0,63}$`) })
+var validName = lazyregexp.New(`^\pL[\pL\pN._-]{0,63}$`)
 
 func check(list []Archiver) error {
 	if len(list) > maxArchivers {

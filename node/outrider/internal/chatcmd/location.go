@@ -7,13 +7,13 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api/wire"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/position"
@@ -108,7 +108,7 @@ func shareLocation(ctx context.Context, a *cli.App, args []string, f shareFlags)
 }
 
 // southOrWest is a number that would be taken for a flag.
-var southOrWest = regexp.MustCompile(`^-[0-9][0-9.,°]*$`)
+var southOrWest = lazyregexp.New(`^-[0-9][0-9.,°]*$`)
 
 // PlainMinus writes the minus of positions as the sign that begins no flag.
 func PlainMinus(args []string) []string {
@@ -118,7 +118,7 @@ func PlainMinus(args []string) []string {
 	}
 	args = slices.Clone(args)
 	for i := at + 3; i < len(args); i++ {
-		if before := args[i-1]; southOrWest.MatchString(args[i]) && !strings.HasPrefix(before, "--") {
+		if before := args[i-1]; southOrWest().MatchString(args[i]) && !strings.HasPrefix(before, "--") {
 			args[i] = "\u2212" + args[i][1:]
 		}
 	}

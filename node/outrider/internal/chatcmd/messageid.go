@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/outrider/internal/cli"
 )
 
-var idPrefix = regexp.MustCompile(`^[a-z2-7]{4,25}$`)
+var idPrefix = lazyregexp.New(`^[a-z2-7]{4,25}$`)
 
 // messageID resolves a message id or a unique prefix of one. Nothing else reaches a URL.
 func messageID(ctx context.Context, a *cli.App, word string) (string, error) {
@@ -23,7 +23,7 @@ func messageID(ctx context.Context, a *cli.App, word string) (string, error) {
 	}
 	const where = "outrider inbox list USER shows the id at the end of each line"
 	prefix := strings.ToLower(word)
-	if !idPrefix.MatchString(prefix) {
+	if !idPrefix().MatchString(prefix) {
 		return "", &cli.Failure{Exit: cli.ExitUsage, Code: "usage", Message: fmt.Sprintf("%q is not a message id: expected 4 to 26 characters, a to z and 2 to 7", cli.Shorten(word)), Hint: where}
 	}
 	c, err := a.Client()

@@ -1,15 +1,16 @@
 package cli
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"outrider/mesh/lazyregexp"
 )
 
 // ProgramName matches "outrider " at the start of a command in a text, but not inside a path or
 // a file name.
-var ProgramName = regexp.MustCompile(`(^|[\s('"` + "`" + `])outrider `)
+var ProgramName = lazyregexp.New(`(^|[\s('"` + "`" + `])outrider `)
 
 // VerbsEnd parses the subcommand names at the start of text, which follows the program's name.
 // It returns their length in bytes, and the command that they select.
@@ -44,7 +45,7 @@ func VerbsEnd(root *cobra.Command, text string) (int, *cobra.Command) {
 func withFlag(root *cobra.Command, text, flag string) string {
 	var b strings.Builder
 	for {
-		m := ProgramName.FindStringIndex(text)
+		m := ProgramName().FindStringIndex(text)
 		if m == nil {
 			return b.String() + text
 		}

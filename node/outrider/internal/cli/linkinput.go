@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"golang.org/x/term"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api"
 	"outrider/offline/deeplink"
 	"outrider/offline/typed"
@@ -95,7 +95,7 @@ func findLink(raw []byte) (deeplink.Found, error) {
 }
 
 // linkContinues matches base32 text, which shows that a wrapped link continues on the next line.
-var linkContinues = regexp.MustCompile(`^[A-Z2-7]{8}`)
+var linkContinues = lazyregexp.New(`^[A-Z2-7]{8}`)
 
 // LinkFromInput finds the link in at most maxBytes of standard input. It stops reading at the
 // end of the link, so that passwords can follow. If seekPassword is set and the input is not a
@@ -132,7 +132,7 @@ func (a *App) LinkFromInput(maxBytes int, seekPassword bool) (found deeplink.Fou
 			continue // still inside a long config link, whose last line is shorter than the others
 		}
 		found, err = deeplink.Find(text.String())
-		if next, _ := lines.Peek(8); err == nil && len(words) == prevLen && linkContinues.Match(next) {
+		if next, _ := lines.Peek(8); err == nil && len(words) == prevLen && linkContinues().Match(next) {
 			err = deeplink.ErrDamaged // the checksum matched by chance
 		}
 		if err == nil && (!seekPassword || found.Password != "") || errors.Is(err, deeplink.ErrTwoLinks) {

@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/config"
 	"outrider/node/internal/base/layout"
 	"outrider/node/outrider/internal/cli"
@@ -140,9 +140,9 @@ func writeCore(dir string, files map[string][]byte) error {
 }
 
 var (
-	coreTable  = regexp.MustCompile(`(?m)^\[core\][ \t]*(#.*)?\r?$`)
-	anyTable   = regexp.MustCompile(`(?m)^\[`)
-	coreServer = regexp.MustCompile(`(?m)^[ \t]*servers[ \t]*=[ \t]*\[[ \t]*["']`)
+	coreTable  = lazyregexp.New(`(?m)^\[core\][ \t]*(#.*)?\r?$`)
+	anyTable   = lazyregexp.New(`(?m)^\[`)
+	coreServer = lazyregexp.New(`(?m)^[ \t]*servers[ \t]*=[ \t]*\[[ \t]*["']`)
 )
 
 // withCore inserts newTable, the text of a [core] table, into a node's TOML settings, merging
@@ -155,15 +155,15 @@ func withCore(settings, newTable string) (string, error) {
 	if strings.Contains(settings, newTable) {
 		return settings, nil
 	}
-	at := coreTable.FindStringIndex(settings)
+	at := coreTable().FindStringIndex(settings)
 	if at == nil {
 		return strings.TrimRight(settings, "\n") + "\n\n" + newTable + "\n", nil
 	}
 	table := settings[at[1]:]
-	if next := anyTable.FindStringIndex(table); next != nil {
+	if next := anyTable().FindStringIndex(table); next != nil {
 		table = table[:next[0]]
 	}
-	if coreServer.MatchString(table) {
+	if coreServer().MatchString(table) {
 		return "", errors.New("this node uses another core; first run: outrider config unset core")
 	}
 	return settings[:at[0]] + newTable + settings[at[1]:], nil

@@ -16,12 +16,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"outrider/mesh/here"
+	"outrider/mesh/lazyregexp"
 	"outrider/store/keep"
 )
 
@@ -278,12 +278,12 @@ func (m Manager) save(ctx context.Context, h Hotspot) error {
 
 // Neither needs escaping in a key file.
 var (
-	ssidForm     = regexp.MustCompile(`^[\w. -]{1,32}$`)
-	passwordForm = regexp.MustCompile(`^[ -\[\]-~]{8,63}$`)
+	ssidForm     = lazyregexp.New(`^[\w. -]{1,32}$`)
+	passwordForm = lazyregexp.New(`^[ -\[\]-~]{8,63}$`)
 )
 
 func (h Hotspot) valid() bool {
-	return ssidForm.MatchString(h.SSID) && passwordForm.MatchString(h.Password) && h.SSID == strings.TrimSpace(h.SSID) && h.Password == strings.TrimSpace(h.Password)
+	return ssidForm().MatchString(h.SSID) && passwordForm().MatchString(h.Password) && h.SSID == strings.TrimSpace(h.SSID) && h.Password == strings.TrimSpace(h.Password)
 }
 
 // firstChannel spreads hotspots that do not link over the channels 1, 6 and 11, which every country allows. NetworkManager's

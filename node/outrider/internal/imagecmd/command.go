@@ -6,19 +6,19 @@
 package imagecmd
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/outrider/internal/cli"
 )
 
 const maxGrowMiB = 1 << 20
 
 var (
-	countryForm = regexp.MustCompile(`^([A-Za-z]{2})?$`)
-	packageForm = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]*[a-z0-9+]$`) // to apt, a final - means removal
+	countryForm = lazyregexp.New(`^([A-Za-z]{2})?$`)
+	packageForm = lazyregexp.New(`^[a-z0-9][a-z0-9+.-]*[a-z0-9+]$`) // to apt, a final - means removal
 )
 
 // ImageCmd returns "outrider setup image".
@@ -73,13 +73,13 @@ func (r recipe) checkFlags() error {
 	switch {
 	case len(r.folders) == 0:
 		return cli.UsageError("give --packages with the folder that holds Outrider's .deb file")
-	case !countryForm.MatchString(r.country):
+	case !countryForm().MatchString(r.country):
 		return cli.UsageError("--country takes two letters, such as DE or US")
 	case r.growMiB > maxGrowMiB:
 		return cli.UsageError("--grow takes at most %d MiB", maxGrowMiB)
 	}
 	for _, name := range r.extra {
-		if !packageForm.MatchString(name) {
+		if !packageForm().MatchString(name) {
 			return cli.UsageError("--install takes a package's name, such as gpsd, not %q", cli.Shorten(name))
 		}
 	}

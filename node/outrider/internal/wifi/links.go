@@ -77,7 +77,7 @@ func (l *links) read(station *supplicant.Conn, keys [][32]byte) (scanned []tree.
 		h := tree.Hotspot{BSSID: bss.BSSID, SSID: bss.SSID, Signal: bss.Signal, At: now.Add(-bss.Age - time.Second)} // the age is rounded down
 		h.Beacon, h.Kind = tree.Read(bss.Elements, bss.SSID, keys)
 		isOwn := h.SSID == l.hotspot.SSID && h.Kind >= tree.Outdated && slices.Equal(h.Beacon.Subnet, l.beacon.Subnet)
-		if bss.MHz != linkMHz || isOwn || h.Kind >= tree.Outdated && !passphraseForm.MatchString(h.Beacon.Password) {
+		if bss.MHz != linkMHz || isOwn || h.Kind >= tree.Outdated && !passphraseForm().MatchString(h.Beacon.Password) {
 			continue
 		}
 		if h.BSSID == l.link.BSSID {

@@ -8,12 +8,12 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"outrider/mesh/lazyregexp"
 	"outrider/node/api/wire"
 	"outrider/store/keep"
 )
@@ -34,8 +34,8 @@ type Settings struct {
 }
 
 var (
-	passphraseForm = regexp.MustCompile(`^([ -~]{8,63}|[0-9a-fA-F]{64})$`)
-	interfaceForm  = regexp.MustCompile(`^\w[\w.-]{0,14}$`)
+	passphraseForm = lazyregexp.New(`^([ -~]{8,63}|[0-9a-fA-F]{64})$`)
+	interfaceForm  = lazyregexp.New(`^\w[\w.-]{0,14}$`)
 )
 
 // with returns the settings after a change. ports are the machine's Ethernet ports, and hotspot the
@@ -51,7 +51,7 @@ func (s Settings) with(c wire.NodeWiFiChange, ports []string, hotspot netip.Pref
 			s.Passphrase = ""
 		case len(s.Network) > 32:
 			return s, errors.New("the name of a Wi-Fi network has at most 32 bytes")
-		case s.Passphrase != "" && !passphraseForm.MatchString(s.Passphrase):
+		case s.Passphrase != "" && !passphraseForm().MatchString(s.Passphrase):
 			return s, errors.New("a Wi-Fi password has 8 to 63 ASCII characters; leave it empty for an open network")
 		}
 	}
@@ -63,7 +63,7 @@ func (s Settings) with(c wire.NodeWiFiChange, ports []string, hotspot netip.Pref
 	if strings.TrimSpace(c.Address) == "" {
 		return s, nil
 	}
-	if !slices.Contains(ports, c.Port) || !interfaceForm.MatchString(c.Port) {
+	if !slices.Contains(ports, c.Port) || !interfaceForm().MatchString(c.Port) {
 		return s, fmt.Errorf("%.20q is not an Ethernet port of this machine", c.Port)
 	}
 	address, err := parseAddress(c.Address)
