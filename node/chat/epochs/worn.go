@@ -10,7 +10,7 @@ import (
 )
 
 // A room's key is worn from a day before it is due, and its successor is made in that day. A device
-// that was off then finds the key due at once. On a slow path it gets the same day, since every
+// that was off then finds the key due at once. On a path that may be slow it gets the same day, since every
 // writer would otherwise make a full key.
 
 // wornGrace is how long a key serves after this device has first found it worn.
@@ -58,5 +58,11 @@ func (ep *Epochs) servesThoughDue(info envelope.EpochInfo, others []identity.Use
 	if info.Reset || info.Stale {
 		return false
 	}
-	return info.HasSuccessor || ep.pathTo(info.Members, others).Slow() && ep.wornFor(info) < wornGrace
+	if info.HasSuccessor {
+		return true
+	}
+	// After power-on, a slow net behind a bridge node is unknown until the members beyond it are in contact.
+	path := ep.pathTo(info.Members, others)
+	mayBeSlow := path.Missing > 0 && !Few(len(info.Members))
+	return (path.Slow() || mayBeSlow) && ep.wornFor(info) < wornGrace
 }

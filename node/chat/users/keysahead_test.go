@@ -285,6 +285,25 @@ func TestTheOldKeyServesUntilTheNextHasSpread(t *testing.T) {
 	}
 }
 
+// Behind a bridge node, a slow net is not known until its nodes are in contact again.
+func TestPositionsAtPowerOnCauseNoKeyWhileThePathIsUnknown(t *testing.T) {
+	onCommandNet(t, 9, func(t *testing.T, q *squad, all string) {
+		q.passFor(3*time.Minute, time.Second, all)
+		q.wantFlashAtOnce("before", "A", all)
+		q.spread(q.all)
+		q.passFor(time.Minute, time.Second, all)
+		q.onChannel(0)
+		made := q.submits(func() {
+			q.off(envelope.RefreshAge + time.Hour)
+			q.locate(all)
+			q.rest(4 * time.Minute)
+		})
+		if got := classes(made)["routine wrap"]; got != len(all) || fullKeys(made, len(all)) != 1 {
+			t.Errorf("made %v, want one key at ROUTINE", classes(made))
+		}
+	})
+}
+
 func (q *squad) epochOf(author string, m chat.Message) (e envelope.EpochID) {
 	locked(q.t, q.one(author).session(), func(s *Session) error {
 		e = must(s.parts.Hist.Get(m.ID)).Sealed.Epoch
