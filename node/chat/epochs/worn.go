@@ -10,11 +10,19 @@ import (
 )
 
 // A room's key is worn from a day before it is due, and its successor is made in that day. A device
-// that was off then finds the key due at once. On a path that may be slow it gets the same day, since every
+// that was off then finds the key due at once. On a slow path it gets the same day, since every
 // writer would otherwise make a full key.
 
 // wornGrace is how long a key serves after this device has first found it worn.
 const wornGrace = envelope.RefreshAge - envelope.RenewalAge
+
+// After power-on, a slow net behind a bridge node is unknown until the members beyond it are in contact.
+// A large room's key serves for unknownPathGrace meanwhile. From maxUnknownPathAge on it does not,
+// because the absent members might destroy it before a message reaches them.
+const (
+	unknownPathGrace  = time.Hour
+	maxUnknownPathAge = 2 * envelope.RefreshAge
+)
 
 // positionMargin leaves a fifth of the longest jump along a live chain for the change of epoch.
 const positionMargin = 5
@@ -61,8 +69,11 @@ func (ep *Epochs) servesThoughDue(info envelope.EpochInfo, others []identity.Use
 	if info.HasSuccessor {
 		return true
 	}
-	// After power-on, a slow net behind a bridge node is unknown until the members beyond it are in contact.
 	path := ep.pathTo(info.Members, others)
+	if path.Slow() {
+		return ep.wornFor(info) < wornGrace
+	}
 	mayBeSlow := path.Missing > 0 && !Few(len(info.Members))
-	return (path.Slow() || mayBeSlow) && ep.wornFor(info) < wornGrace
+	age := ep.Cfg.Clock.Now().Sub(time.UnixMilli(int64(info.Sent))) // info.Age counts only part of a long absence
+	return mayBeSlow && age < maxUnknownPathAge && ep.wornFor(info) < unknownPathGrace
 }

@@ -286,22 +286,24 @@ func TestTheOldKeyServesUntilTheNextHasSpread(t *testing.T) {
 }
 
 // Behind a bridge node, a slow net is not known until its nodes are in contact again.
-func TestPositionsAtPowerOnCauseNoKeyWhileThePathIsUnknown(t *testing.T) {
-	onCommandNet(t, 9, func(t *testing.T, q *squad, all string) {
-		q.passFor(3*time.Minute, time.Second, all)
-		q.wantFlashAtOnce("before", "A", all)
-		q.spread(q.all)
-		q.passFor(time.Minute, time.Second, all)
-		q.onChannel(0)
-		made := q.submits(func() {
-			q.off(envelope.RefreshAge + time.Hour)
-			q.locate(all)
-			q.rest(4 * time.Minute)
+func TestADueKeyServesWhileThePathIsUnknown(t *testing.T) {
+	for off, want := range map[time.Duration]float64{envelope.RefreshAge + time.Hour: 1, 2*envelope.RefreshAge + time.Hour: 9} {
+		onCommandNet(t, 9, func(t *testing.T, q *squad, all string) {
+			q.passFor(3*time.Minute, time.Second, all)
+			q.wantFlashAtOnce("before", "A", all)
+			q.spread(q.all)
+			q.passFor(time.Minute, time.Second, all)
+			q.onChannel(0)
+			made := q.submits(func() {
+				q.off(off)
+				q.locate(all)
+				q.rest(4 * time.Minute)
+			})
+			if got := fullKeys(made, len(all)); got != want {
+				t.Errorf("after %v switched off, positions caused %v keys, want %v", off, got, want)
+			}
 		})
-		if got := classes(made)["routine wrap"]; got != len(all) || fullKeys(made, len(all)) != 1 {
-			t.Errorf("made %v, want one key at ROUTINE", classes(made))
-		}
-	})
+	}
 }
 
 func (q *squad) epochOf(author string, m chat.Message) (e envelope.EpochID) {
