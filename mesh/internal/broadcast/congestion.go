@@ -62,7 +62,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	sampledSize, sampledGap := size, gap
 	if m.slots.seen(now) {
 		sampledSize, sampledGap = size+m.carried-n.lastCarried, at-n.lastAt
-		follows := lost == 0 && sampledGap < gap+t.busy+slotJitter // else its last frame was not measured, or it lies
+		follows := h.seq == n.seq+1 && sampledGap < gap+t.busy+slotJitter // a longer time suggests that its last frame was not measured
 		showsRate = follows && (paired || queuedBeyondSlots(excess, n.lastExcess, sampledGap, m.air(size)))
 	}
 	measurable := n.confirmed && h.flags&flagRedundant == 0 // its other copies may have filled the gap
