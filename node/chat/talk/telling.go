@@ -40,7 +40,7 @@ func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
 	if err != nil {
 		return err
 	}
-	// A mark is sent once, so it also waits for the prekeys of a new device.
+	// A mark is sent once, so it waits while any device of a recipient's user lacks prekeys.
 	if slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }) {
 		return epochs.ErrNoKeys
 	}
