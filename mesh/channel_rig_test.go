@@ -27,6 +27,8 @@ type ether struct {
 	chain    bool
 	packet   bool
 	patience time.Duration
+	queue    time.Duration // the airtime that a radio holds; 0 is unlimited
+	padding  int           // bytes that follow the secret in a grant
 
 	configure func(*mesh.ShellConfig) // of each node; may be nil
 
@@ -59,11 +61,15 @@ func newEther(t *testing.T) *ether {
 	e.medium = halfduplex.New(halfduplex.Config[[]byte]{
 		Rand: e.rand, InRange: e.inRange,
 		After:      func(d time.Duration, do func()) { time.AfterFunc(d, func() { e.locked(do) }) },
-		Conditions: func() halfduplex.Conditions { return halfduplex.Conditions{Radios: len(e.radios), Loss: e.loss} },
+		Conditions: e.conditions,
 		Airtime:    func(_ int, frame []byte) time.Duration { return halfduplex.Airtime(len(frame)+42, e.bps, 0) },
 		Receive:    func(_, to int, frame []byte) { e.radios[to].hear(frame) },
 	})
 	return e
+}
+
+func (e *ether) conditions() halfduplex.Conditions {
+	return halfduplex.Conditions{Radios: len(e.radios), Loss: e.loss, QueueLimit: e.queue}
 }
 
 func (e *ether) inRange(from, to int) bool {
@@ -140,11 +146,15 @@ func (r *radioNode) Admit(peer identity.NodeID, hello []byte) (until time.Time, 
 	return until, err
 }
 
-func (r *radioNode) Hello() []byte                                { return bytes.Repeat(r.id[:], 15) }
-func (r *radioNode) Held() []byte                                 { return nil }
-func (r *radioNode) Give(identity.NodeID, []byte) ([]byte, error) { return r.Keys()[0], nil }
+func (r *radioNode) Hello() []byte { return bytes.Repeat(r.id[:], 15) }
+func (r *radioNode) Held() []byte  { return nil }
 
-func (r *radioNode) Take(_ identity.NodeID, secret []byte) error {
+func (r *radioNode) Give(identity.NodeID, []byte) ([]byte, error) {
+	return slices.Concat(r.Keys()[0], make([]byte, r.ether.padding)), nil
+}
+
+func (r *radioNode) Take(_ identity.NodeID, given []byte) error {
+	secret := given[:len(secretOf(0))]
 	r.ether.locked(func() {
 		r.secrets = append(r.secrets, secret)
 		slices.SortFunc(r.secrets, func(a, b []byte) int { return bytes.Compare(b, a) })

@@ -25,7 +25,7 @@ type channelDriver struct {
 	talk     *channelTalk // nil on a packet radio, and if nothing consumes live traffic
 
 	overhead int      // of authentication
-	pending  [][]byte // frames of auth that wait for a packet radio
+	pending  [][]byte // frames of auth that wait for the radio
 	urgent   bool     // the frame that pollPacket returned last
 
 	start             time.Time
@@ -249,21 +249,36 @@ func (d *channelDriver) sendRedundant(frame []byte, c broadcast.Copies) {
 	}
 }
 
+// pollAuth fetches the due frames of auth, unless earlier ones are pending. It returns when auth next has work.
+func (d *channelDriver) pollAuth(now time.Duration) (next time.Duration) {
+	if len(d.pending) == 0 {
+		var err error
+		d.pending, next, err = d.auth.Poll(now)
+		d.fail(err)
+	}
+	if len(d.pending) > 0 {
+		return now
+	}
+	return next
+}
+
+// takePending returns the first pending frame, and counts it as sent.
+func (d *channelDriver) takePending(now time.Duration) []byte {
+	frame := d.pending[0]
+	d.pending = d.pending[1:]
+	d.engine.Foreign(now, len(frame)-d.overhead, true)
+	return frame
+}
+
 // pollPacket returns one frame at most, since the gate has to be asked for each.
 func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
 	now := d.now()
 	next = d.engine.Open(now)
-	if next <= now && len(d.pending) == 0 {
-		var err error
-		d.pending, next, err = d.auth.Poll(now)
-		d.fail(err)
-		if len(d.pending) > 0 {
-			next = now
-		}
+	if next <= now {
+		next = d.pollAuth(now)
 	}
 	if next <= now && len(d.pending) > 0 {
-		frames, d.pending = d.pending[:1], d.pending[1:]
-		d.engine.Foreign(now, len(frames[0])-d.overhead, true)
+		frames = append(frames, d.takePending(now))
 		d.urgent = d.engine.Alerting() // the alert waits for this frame
 		return frames, now
 	}
@@ -297,12 +312,13 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 	if open := max(d.engine.Open(now), d.engine.RadioFree()); open > now {
 		return nil, min(open, d.engine.Tidy(now))
 	}
-	frames, next, err := d.auth.Poll(d.now())
-	d.fail(err)
-	for _, f := range frames {
-		d.engine.Foreign(d.now(), len(f)-frameauth.Overhead, true)
+	next := d.pollAuth(d.now())
+	// Each frame waits for the radio, since a slow one would drop all but the first.
+	var frames [][]byte
+	for len(d.pending) > 0 && d.engine.RadioFree() <= d.now() {
+		frames = append(frames, d.takePending(d.now()))
 	}
-	if free := d.engine.RadioFree(); free > d.now() {
+	if free := d.engine.RadioFree(); free > d.now() || len(d.pending) > 0 {
 		return frames, free
 	}
 	if now < handover && outdated {

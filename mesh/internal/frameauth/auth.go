@@ -50,7 +50,7 @@ type Config struct {
 	Key       identity.PrivateKey
 	Trust     Trust
 	FrameSize int
-	Rand      rand.Source          // for timers only
+	Rand      rand.Source          // for timers and the order of fragments
 	Window    func() time.Duration // over which competing answers are spread
 	Quiet     func() time.Duration // the same on a channel without a queue
 	Dropped   func(name uint32)    // a sender is no longer admitted
@@ -107,6 +107,8 @@ type plan struct {
 	waits   int // times that it was postponed
 	// toKnown marks an offer to the known sessions. They need no hello, and may not need the offer.
 	toKnown bool
+	// helloSent marks an offer whose hello has gone ahead.
+	helloSent bool
 }
 
 // New starts a session. Recheck must be called before frames are sealed or opened.
@@ -313,9 +315,9 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 			e.cancel(p)
 			return nil
 		}
-		// Whoever else needs it may never have been able to read our hello.
-		if !p.toKnown && now >= e.airtime(p.key).hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
-			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
+		if e.needsHello(now, p) {
+			e.postponeBehindHello(now, p)
+			return e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
 	case kindRequest:
 		e.extendPause(now)
@@ -333,7 +335,10 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 	if e.cfg.Packet != nil && p.kind != kindNewer {
 		return e.handOver(p)
 	}
-	for _, f := range fragments(p.body, room-len(prefix)) {
+	// A radio with a short queue may drop the same positions of every repetition.
+	parts := fragments(p.body, room-len(prefix))
+	e.rand.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
+	for _, f := range parts {
 		frames = append(frames, e.seal(p.key, p.kind, slices.Concat(prefix, f)))
 	}
 	return frames

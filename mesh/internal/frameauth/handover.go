@@ -1,8 +1,10 @@
 package frameauth
 
 import (
+	"bytes"
 	"crypto/ecdh"
 	"crypto/hpke"
+	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -22,6 +24,22 @@ type handover struct {
 	wanted           mark // of the secret that was last offered and unknown
 	pause            pause
 	grantFresh       time.Duration // until when a new secret is taken to be the one that was granted
+}
+
+// A grant may take several frames, and often one is lost. So the giver keeps it and repeats the same
+// bytes, whose fragments add up. On a packet radio, a repeated request says which are missing.
+type grant struct {
+	answers []byte // the request and what was given for it, hashed
+	body    []byte
+	asked   uint8 // as assembly.lacking
+}
+
+// keep returns the earlier grant if it answers the same, and otherwise the new one.
+func (g *grant) keep(request, given, body []byte) []byte {
+	if sum := sha256.Sum256(slices.Concat(request, given)); !bytes.Equal(sum[:], g.answers) {
+		*g = grant{answers: sum[:], body: body, asked: 0xff}
+	}
+	return g.body
 }
 
 const (
@@ -162,15 +180,16 @@ func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, req
 		return err
 	}
 	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(e.id, s.id), given)
-	if err == nil && e.cfg.Packet != nil {
-		sealed = s.grant.keep(request, given, sealed)
+	if err != nil {
+		return err
+	}
+	sealed = s.grant.keep(request, given, sealed)
+	if e.cfg.Packet != nil {
 		e.cfg.Packet.Rekeyed(s.id.name()) // the engine's frames follow the grant
 	}
-	if err == nil {
-		s.lag.grantedUnder = under
-		e.plan(plan{kind: kindGrant, key: under, name: s.id.name(), due: now, body: append(binary.BigEndian.AppendUint32(nil, s.id.name()), sealed...)})
-	}
-	return err
+	s.lag.grantedUnder = under
+	e.plan(plan{kind: kindGrant, key: under, name: s.id.name(), due: now, body: append(binary.BigEndian.AppendUint32(nil, s.id.name()), sealed...)})
+	return nil
 }
 
 func (e *Endpoint) onGrant(now time.Duration, s *session, sealed []byte) error {

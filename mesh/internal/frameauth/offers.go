@@ -123,6 +123,21 @@ func (e *Endpoint) planOffers(now time.Duration, under *groupKey, due time.Durat
 	e.plan(p)
 }
 
+// needsHello reports whether a hello goes ahead of an offer. Nodes that are not known here may never
+// have been able to read one.
+func (e *Endpoint) needsHello(now time.Duration, offer plan) bool {
+	affordable := now >= e.airtime(offer.key).hellos.Ready(32*e.period())
+	return e.cfg.Packet == nil && !offer.toKnown && !offer.helloSent && affordable
+}
+
+// postponeBehindHello lets the hello leave the radio first. A short queue would drop the offer otherwise.
+func (e *Endpoint) postponeBehindHello(now time.Duration, offer plan) {
+	e.cancel(offer)
+	offer.helloSent = true
+	offer.due = now + e.cfg.Quiet()
+	e.plan(offer)
+}
+
 // overheardOffer lets another node's offer stand for the next one of this node.
 func (e *Endpoint) overheardOffer(now time.Duration, under *groupKey) {
 	p := e.plannedOffer(under)

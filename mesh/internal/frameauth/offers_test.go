@@ -288,3 +288,75 @@ func TestUnreadableFramesTakeBoundedMemory(t *testing.T) {
 		t.Errorf("%d frames are kept, want %d", kept, maxUnread)
 	}
 }
+
+// A longGiver pads its grants to several fragments.
+type longGiver struct{ *trust }
+
+func (g longGiver) Give(identity.NodeID, []byte) ([]byte, error) {
+	return slices.Concat(g.keys[0], make([]byte, 150)), nil
+}
+
+// A longTaker removes that padding.
+type longTaker struct{ *trust }
+
+func (l longTaker) Take(peer identity.NodeID, given []byte) error {
+	return l.trust.Take(peer, given[:32])
+}
+
+func TestAGrantAddsUpWhileEachRepetitionLosesItsSecondFrame(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	giver, taker := all[0], all[1]
+	giver.cfg.Trust = longGiver{trusts[0]}
+	taker.cfg.Trust = longTaker{trusts[1]}
+	getNewSecret(t, time.Minute, giver, trusts[0])
+	lost := 0
+	for now := time.Minute; now < 2*time.Minute && len(taker.keys) == 1; now += 10 * time.Millisecond {
+		frames, _, err := giver.Poll(now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(frames) > 1 {
+			frames = slices.Delete(frames, 1, 2)
+			lost++
+		}
+		for _, f := range frames {
+			taker.Open(now, now, f)
+		}
+		flush(t, now, taker, giver)
+	}
+	if len(taker.keys) != 2 || lost < 2 {
+		t.Errorf("the taker has %d secrets after %d incomplete grants, want 2 after at least 2", len(taker.keys), lost)
+	}
+}
+
+func TestAnOfferArrivesThroughARadioThatTakesOneFrameAtATime(t *testing.T) {
+	for name, known := range map[string]bool{"known giver": true, "unknown giver": false} {
+		t.Run(name, func(t *testing.T) {
+			all, trusts := acquainted(t, 2)
+			giver, taker := all[0], all[1]
+			giver.cfg.FrameSize = 1400 // the grant takes one frame
+			getNewSecret(t, time.Minute, giver, trusts[0])
+			exchange(t, time.Minute, time.Minute, all, func() bool { return true })
+			if !known {
+				delete(taker.sessions, giver.Name())
+			}
+			begin := 2 * time.Minute
+			giver.Open(begin, begin, taker.Seal([]byte("under the old secret")))
+			var busyUntil time.Duration
+			for now := begin; now < begin+20*shortWindow(); now += 10 * time.Millisecond {
+				frames, _, err := giver.Poll(now)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if len(frames) > 0 && now >= busyUntil {
+					taker.Open(now, now, frames[0])
+					busyUntil = now + shortWindow()/2
+				}
+				flush(t, now, taker, giver)
+			}
+			if len(taker.keys) != 2 {
+				t.Error("the taker has no new secret after 20 windows")
+			}
+		})
+	}
+}

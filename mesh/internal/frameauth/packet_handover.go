@@ -1,21 +1,11 @@
 package frameauth
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"slices"
 	"time"
 
 	"outrider/mesh/identity"
 )
-
-// A grant takes several frames of a packet radio, and often one is lost. So the giver keeps it,
-// and a repeated request says which fragments are missing.
-type grant struct {
-	answers []byte // the request and what was given for it, hashed
-	body    []byte
-	asked   uint8 // as assembly.lacking
-}
 
 // A request is repeated slowRepeats times. In a quick hand-over, quickRepeats come before those.
 const (
@@ -78,14 +68,6 @@ func (e *Endpoint) awaitFragment(now time.Duration, giver *session) {
 			e.plans[i].due = now + e.cfg.Window()
 		}
 	}
-}
-
-// keep returns the earlier grant if it answers the same, and otherwise the new one.
-func (g *grant) keep(request, given, body []byte) []byte {
-	if sum := sha256.Sum256(slices.Concat(request, given)); !bytes.Equal(sum[:], g.answers) {
-		*g = grant{answers: sum[:], body: body, asked: 0xff}
-	}
-	return g.body
 }
 
 // leaveSilentGiver ends a request that has brought nothing: the giver may be out of airtime.

@@ -27,8 +27,8 @@ type session struct {
 	message  assembly
 	claim    [claimSize]byte
 	lag      lag
+	grant    grant
 	chain    assembly // on a packet radio
-	grant    grant    // the same
 
 	frames, grants, asks limit.Bucket
 }
