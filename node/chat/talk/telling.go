@@ -18,20 +18,22 @@ import (
 // and the archive do not have yet. It also forgets the marks of expired messages. The session
 // calls TellOwed every minute, so a failed send is retried.
 func (mk *Marks) TellOwed(ctx context.Context) {
+	var waiting error // why no further mark can be sent now
 	for name := range mk.recs.Records(recMark) {
-		var err error
 		switch rec, _ := mk.read(name); {
 		case mk.hist.Closed():
 			return
 		case rec.Until > 0 && rec.Until < mk.Elapsed():
-			err = mk.recs.PutRecord(name, nil)
-		case rec.Owed:
-			err = mk.tell(ctx, name, rec)
+			if err := mk.recs.PutRecord(name, nil); err != nil {
+				mk.Cfg.Log.Debug("chat: expired marks stay", "err", err)
+				return
+			}
+		case rec.Owed && waiting == nil:
+			waiting = mk.tell(ctx, name, rec)
 		}
-		if err != nil {
-			mk.Cfg.Log.Debug("chat: marks wait", "err", err)
-			return
-		}
+	}
+	if waiting != nil {
+		mk.Cfg.Log.Debug("chat: marks wait", "err", waiting)
 	}
 }
 
@@ -40,8 +42,11 @@ func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
 	if err != nil {
 		return err
 	}
-	// A mark is sent once, so it waits while any device of a recipient's user lacks prekeys.
-	if slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }) {
+	// A mark is sent once, so it waits until all devices of its recipients' users have announced that they
+	// support marks. If only the archive can be written to, its copy does not wait for the user's new device.
+	unready := func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }
+	awaitsFirstRecipient := len(to) == 0 && len(mk.Cfg.Roster.Devices(mk.User)) > 1
+	if awaitsFirstRecipient || slices.ContainsFunc(to, unready) {
 		return epochs.ErrNoKeys
 	}
 	if len(to) > 0 {

@@ -175,21 +175,27 @@ func TestARecallIsForwardedWhileAThirdDeviceLacksPrekeys(t *testing.T) {
 	})
 }
 
-func TestAMarkWaitsForTheThirdDevicesPrekeys(t *testing.T) {
-	group(t, 2, "B", func(t *testing.T, q *squad) {
-		b := q.one("B")
-		q.another(b.user)
-		third := q.withoutPrekeys(b.user)
-		b.mark(q.in, chat.MarkChange{Muted: new(true)})
-		q.settle()
+func TestAMarkWaitsForANewDevicesPrekeys(t *testing.T) {
+	for name, earlier := range map[string]int{"second device": 1, "third device": 2} {
+		t.Run(name, func(t *testing.T) {
+			group(t, 2, "B", func(t *testing.T, q *squad) {
+				b := q.one("B")
+				for range earlier - 1 {
+					q.another(b.user)
+				}
+				newest := q.withoutPrekeys(b.user)
+				b.mark(q.in, chat.MarkChange{Muted: new(true)})
+				q.settle()
 
-		third.node.change(func() { third.node.uncertified = false })
-		q.nodes = append(q.nodes, third.node)
-		q.meetFor(5 * time.Minute)
-		if !third.session().parts.Marks.Of(q.in).Muted {
-			t.Error("the room is not muted on the third device, want it muted")
-		}
-	})
+				newest.node.change(func() { newest.node.uncertified = false })
+				q.nodes = append(q.nodes, newest.node)
+				q.meetFor(5 * time.Minute)
+				if !newest.session().parts.Marks.Of(q.in).Muted {
+					t.Error("the room is not muted on the new device, want it muted")
+				}
+			})
+		})
+	}
 }
 
 func FuzzHistoryBatch(f *testing.F) {
