@@ -26,7 +26,7 @@ func missHandover(t *testing.T, bps, grantBytes int) {
 	e.loss = 0
 	e.queue = 2 * time.Second
 	e.padding = grantBytes
-	e.patience = 12 * time.Hour // a node without neighbours sends rarely, and the fault is a hand-over that never ends
+	e.patience = 3 * time.Hour // a node without neighbours sends rarely, and the slowest radio can take over half an hour
 	giver, taker := e.start(1), e.start(2)
 	e.crosses(giver, taker, 1, 100)
 

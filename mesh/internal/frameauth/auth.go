@@ -472,6 +472,9 @@ func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, memb
 	if now < e.opening && now < maxOpening*e.cfg.Quiet() {
 		e.opening = now + e.cfg.Quiet()*5/4 + e.jitter()/4
 	}
+	if s.admitted {
+		e.overheardHello(now, f.key)
+	}
 	hello := s.message.add(f.body[claimSize:])
 	if hello == nil || bytes.Equal(hello, s.hello) {
 		return nil, s.admitted

@@ -138,6 +138,16 @@ func (e *Endpoint) postponeBehindHello(now time.Duration, offer plan) {
 	e.plan(offer)
 }
 
+// overheardHello postpones this node's offer once, since the hello's sender may be about to make one.
+func (e *Endpoint) overheardHello(now time.Duration, under *groupKey) {
+	p := e.plannedOffer(under)
+	if p == nil || p.waits > 0 || !e.needsHello(now, *p) {
+		return
+	}
+	p.waits++
+	p.due = max(p.due, now) + e.cfg.Quiet() + e.cfg.Window()/2
+}
+
 // overheardOffer lets another node's offer stand for the next one of this node.
 func (e *Endpoint) overheardOffer(now time.Duration, under *groupKey) {
 	p := e.plannedOffer(under)

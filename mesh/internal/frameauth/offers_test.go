@@ -360,3 +360,22 @@ func TestAnOfferArrivesThroughARadioThatTakesOneFrameAtATime(t *testing.T) {
 		})
 	}
 }
+
+func TestOneOfManyNodesOffersTheSecretToALateNode(t *testing.T) {
+	all, trusts := acquainted(t, 13)
+	givers, late := all[1:], all[0]
+	for i, e := range givers {
+		getNewSecret(t, time.Minute, e, trusts[i+1])
+	}
+	exchange(t, time.Minute, time.Minute, givers, noLoss)
+	now := 2 * time.Minute
+	old := late.Seal([]byte("under the old secret"))
+	for _, e := range givers {
+		e.Open(now, now, old)
+	}
+	sent := exchange(t, now, 10*shortWindow(), all, noLoss)
+	hellos := len(slices.DeleteFunc(sent, func(k kind) bool { return k != kindHello }))
+	if hellos != 1 || len(late.keys) != 2 {
+		t.Errorf("%d hellos were sent, and the late node has %d secrets; want 1 and 2", hellos, len(late.keys))
+	}
+}
