@@ -43,7 +43,7 @@ func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
 		return err
 	}
 	// A mark is sent once, so it waits until all devices of its recipients' users have announced that they
-	// support marks. If only the archive can be written to, its copy does not wait for the user's new device.
+	// support marks. If only the archive can be written to, the mark goes at once, and the user's new device misses it.
 	unready := func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }
 	awaitsFirstRecipient := len(to) == 0 && len(mk.Cfg.Roster.Devices(mk.User)) > 1
 	if awaitsFirstRecipient || slices.ContainsFunc(to, unready) {
