@@ -379,3 +379,19 @@ func TestOneOfManyNodesOffersTheSecretToALateNode(t *testing.T) {
 		t.Errorf("%d hellos were sent, and the late node has %d secrets; want 1 and 2", hellos, len(late.keys))
 	}
 }
+
+func TestEndlessHellosPostponeAnOfferOnce(t *testing.T) {
+	all, trusts := acquainted(t, 2)
+	giver, late := all[0], all[1]
+	getNewSecret(t, time.Minute, giver, trusts[0])
+	exchange(t, time.Minute, time.Minute, all, func() bool { return true })
+	begin := 2 * time.Minute
+	giver.Open(begin, begin, late.Seal([]byte("under the old secret")))
+	for now := begin; now < begin+10*shortWindow(); now += shortWindow() / 2 {
+		late.plan(plan{kind: kindHello, key: late.keys[0], due: now})
+		exchange(t, now, shortWindow()/2, all, noLoss)
+	}
+	if len(late.keys) != 2 {
+		t.Error("the late node has no new secret after ten windows")
+	}
+}
