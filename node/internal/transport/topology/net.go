@@ -86,6 +86,10 @@ type Announcement struct {
 	Made   time.Time // not encoded either
 }
 
+func (a Announcement) listsOnAChannel(name Name) bool {
+	return slices.ContainsFunc(a.Nets, func(n Net) bool { return n.isChannel() && contains(n.Present, name) })
+}
+
 // Encode returns the wire form.
 func (a Announcement) Encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(a.Number))

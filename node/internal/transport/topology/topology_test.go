@@ -22,6 +22,7 @@ type unit struct {
 	now           time.Time
 	nets          []testNet
 	off           map[int]bool
+	unheard       map[[2]int]bool // by listener and sender
 	trackers      []*Tracker
 	results       []Result
 	announcements []Announcement
@@ -49,7 +50,9 @@ func newUnit(nodes int, nets ...testNet) *unit {
 func channelName(net int) string { return fmt.Sprint("net", net) }
 
 func (u *unit) heard(node, net int) []int {
-	return slices.DeleteFunc(slices.Clone(u.nets[net].nodes), func(other int) bool { return other == node || u.off[other] })
+	return slices.DeleteFunc(slices.Clone(u.nets[net].nodes), func(other int) bool {
+		return other == node || u.off[other] || u.unheard[[2]int{node, other}]
+	})
 }
 
 func (u *unit) media(node int) []Medium {
@@ -91,12 +94,17 @@ func (u *unit) pass(d time.Duration) {
 
 // flood passes a message on as bridges do, and returns the nodes that get it and the nets that carry it.
 func (u *unit) flood(author int, readers ...int) (nodes, nets []int) {
-	witnesses := u.results[author].Map.Witnesses(ids(readers...))
+	return u.floodHinted(author, u.results[author].Map.Witnesses(ids(readers...)), nil)
+}
+
+// floodHinted is flood for a given hint. Channels with an entry in doubts ignore it.
+func (u *unit) floodHinted(author int, witnesses []Name, doubts map[string]int) (nodes, nets []int) {
 	nodes = []int{author}
 	for k := 0; k < len(nodes); k++ {
 		for i, n := range u.nets {
 			named := func(node int) bool { return !u.off[node] && slices.Contains(witnesses, NameOf(id(node))) }
-			skips := u.results[nodes[k]].Channels[channelName(i)].On && slices.ContainsFunc(n.nodes, named)
+			trusts := u.results[nodes[k]].Channels[channelName(i)].On && doubts[fmt.Sprint(nodes[k], channelName(i))] == 0
+			skips := trusts && slices.ContainsFunc(n.nodes, named)
 			if !slices.Contains(n.nodes, nodes[k]) || slices.Contains(nets, i) || skips {
 				continue
 			}
@@ -254,6 +262,10 @@ func TestAnnouncementsKeepToTheirShare(t *testing.T) {
 	}
 }
 
+func drawNet(r *rand.Rand, nodes int) testNet {
+	return testNet{[]uint64{0, 9600, 9600, 64_000, 256_000}[r.IntN(5)], r.Perm(nodes)[:2+r.IntN(3)]}
+}
+
 // Nets are drawn at random, with cycles and parallel bridges, and then change. Once the
 // announcements have settled, no hint may keep mail from a reader that flooding reaches.
 func TestHintsNeverCutOffAReader(t *testing.T) {
@@ -261,9 +273,7 @@ func TestHintsNeverCutOffAReader(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		nodes := 4 + r.IntN(8)
-		draw := func() testNet {
-			return testNet{[]uint64{0, 9600, 9600, 64_000, 256_000}[r.IntN(5)], r.Perm(nodes)[:2+r.IntN(3)]}
-		}
+		draw := func() testNet { return drawNet(r, nodes) }
 		u := newUnit(nodes, draw(), draw(), draw(), draw(), draw())
 		for round := range 3 {
 			u.pass(20 * time.Minute)
@@ -283,6 +293,67 @@ func TestHintsNeverCutOffAReader(t *testing.T) {
 	}
 	if saved == 0 {
 		t.Error("no hint has spared a net")
+	}
+}
+
+// A node that joins a net may be the witness of another net until that is announced. The bridges that
+// hear it have to doubt hints meanwhile, or mail would wait for the share of spare copies.
+func TestAWitnessThatJoinsANetCutsOffNoReader(t *testing.T) {
+	type mail struct{ author, reader int }
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		nodes := 5 + r.IntN(7)
+		u := newUnit(nodes, drawNet(r, nodes), drawNet(r, nodes), drawNet(r, nodes), drawNet(r, nodes))
+		u.pass(10 * time.Minute)
+		clear(u.doubts)
+		joiner, net := r.IntN(nodes), &u.nets[r.IntN(len(u.nets))]
+		if !slices.Contains(net.nodes, joiner) {
+			net.nodes = append(net.nodes, joiner)
+		}
+		u.pass(joinDelay)
+		hints := map[mail][]Name{}
+		for author := range nodes {
+			reachable, _ := u.flood(author)
+			for _, reader := range reachable[1:] {
+				hints[mail{author, reader}] = u.results[author].Map.Witnesses(ids(reader))
+			}
+		}
+		u.pass(2 * time.Minute)
+		for m, hint := range hints {
+			if got, nets := u.floodHinted(m.author, hint, u.doubts); !slices.Contains(got, m.reader) {
+				t.Errorf("seed %d: after %d has joined, mail from %d to %d stays on nets %v of %v", seed, joiner, m.author, m.reader, nets, u.nets)
+				break
+			}
+		}
+	}
+}
+
+// Bridges 1 and 2 describe the same channel, and only 2 lists node 3. Authors take that for a second channel.
+func TestABridgeDoubtsHintsUntilItHasAnnouncedAWitness(t *testing.T) {
+	u := newUnit(5, testNet{64_000, []int{0, 1}}, testNet{2400, []int{1, 2, 3}}, testNet{0, []int{2, 4}})
+	for range 2 * announceBurst { // uses up the airtime for the announcements of 1
+		u.off[0] = !u.off[0]
+		u.pass(2 * minorDelay)
+	}
+	u.unheard = map[[2]int]bool{{1, 3}: true}
+	for sent := len(u.announcements); len(u.announcements) == sent; {
+		u.pass(joinDelay)
+	}
+	u.pass(minorDelay)
+	doubts := func() bool { return u.results[1].Channels[channelName(1)].Doubt > 0 }
+	misleading := func() bool { return slices.Contains(u.results[0].Map.Witnesses(ids(4)), NameOf(id(3))) }
+	if !misleading() || doubts() {
+		t.Fatalf("while 1 does not hear 3: 3 is a witness = %v, doubt = %v", misleading(), doubts())
+	}
+
+	clear(u.unheard)
+	u.pass(minorDelay)
+	if !misleading() || !doubts() {
+		t.Errorf("before 1 has announced 3: 3 is a witness = %v, doubt = %v", misleading(), doubts())
+	}
+	u.pass(15 * time.Minute)
+	if misleading() || doubts() {
+		t.Errorf("after 1 has announced 3: 3 is a witness = %v, doubt = %v", misleading(), doubts())
 	}
 }
 

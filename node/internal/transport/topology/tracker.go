@@ -67,7 +67,7 @@ func (t *Tracker) Update(now, wall time.Time, media []Medium, announcements []An
 	}
 	for _, m := range media {
 		if m.Channel != "" {
-			r.Channels[m.Channel] = t.bridging(m.netName())
+			r.Channels[m.Channel] = t.bridging(m.netName(), wanted)
 		}
 	}
 	if !unannounced {
@@ -122,8 +122,22 @@ func (t *Tracker) remap(nets []Net, others []Announcement) {
 	}
 }
 
+// hearsUnannouncedWitness reports whether a channel has a member that this node has not announced
+// there, but that an announcement lists on some channel. Authors may use it to name that channel as
+// unneeded, even if it is this one as another bridge describes it.
+func (t *Tracker) hearsUnannouncedWitness(channel string, wanted []Net) bool {
+	heard, announced := netNamed(wanted, channel), netNamed(t.announcer.last.Nets, channel)
+	if heard == nil || announced == nil {
+		return false
+	}
+	return slices.ContainsFunc(heard.Present, func(member Name) bool {
+		lists := func(a Announcement) bool { return a.listsOnAChannel(member) }
+		return !contains(announced.Present, member) && (lists(t.announcer.last) || slices.ContainsFunc(t.others, lists))
+	})
+}
+
 // bridging returns how a channel is to treat bundles from the other nets.
-func (t *Tracker) bridging(name string) (b mesh.Bridging) {
+func (t *Tracker) bridging(name string, wanted []Net) (b mesh.Bridging) {
 	channel := netNamed(t.own, name)
 	if channel == nil || len(t.own) < 2 {
 		return b
@@ -135,7 +149,7 @@ func (t *Tracker) bridging(name string) (b mesh.Bridging) {
 		}
 	}
 	b.Covered = len(channel.Present) > 0 && !slices.ContainsFunc(channel.Present, func(n Name) bool { return t.places[name][n] == behind })
-	if t.doubtful[name] {
+	if t.doubtful[name] || t.hearsUnannouncedWitness(name, wanted) {
 		b.Doubt = doubtTime + doubtMessages*t.current.slowestAirtime()
 	}
 	return b
