@@ -56,14 +56,12 @@ func readQR(r io.Reader) (text string, err error) {
 	if err != nil {
 		return "", errNoQR
 	}
-	// Data that resembles a finder pattern can mislead the search, so also try decoding the
-	// picture as a bare code, which needs no search.
 	for _, hint := range []gozxing.DecodeHintType{gozxing.DecodeHintType_TRY_HARDER, gozxing.DecodeHintType_PURE_BARCODE} {
 		if code, err := qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{hint: true}); err == nil {
 			return code.GetText(), nil
 		}
 	}
-	return "", errNoQR
+	return searchQR(bits)
 }
 
 // ReadLinkFile returns up to maxBytes+1 bytes of a file, so that the caller can detect an

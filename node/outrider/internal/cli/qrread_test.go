@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"image"
+	"image/color"
 	"image/jpeg"
 	"image/png"
 	"math/rand/v2"
@@ -115,4 +116,45 @@ func FuzzReadQR(f *testing.F) {
 			t.Errorf("%q with %v", text, err)
 		}
 	})
+}
+
+// screenshot draws a code of a given width on a phone's dark page, without smoothing.
+func screenshot(t *testing.T, code deeplink.Code, width int) *bytes.Buffer {
+	t.Helper()
+	const left, top = 16, 120
+	page := image.NewGray(image.Rect(0, 0, 390, 844))
+	module := func(pixel int) int { return (2*pixel+1)*(code.Size+2*quietZone)/(2*width) - quietZone }
+	inside := func(module int) bool { return module >= 0 && module < code.Size }
+	for y := range width {
+		for x := range width {
+			if mx, my := module(x), module(y); !inside(mx) || !inside(my) || !code.Black(mx, my) {
+				page.SetGray(left+x, top+y, color.Gray{Y: 255})
+			}
+		}
+	}
+	var b bytes.Buffer
+	if err := png.Encode(&b, page); err != nil {
+		t.Fatal(err)
+	}
+	return &b
+}
+
+// The page scales a code to the phone, so its modules are rarely a whole number of pixels wide.
+func TestScreenshotsAreRead(t *testing.T) {
+	noise := rand.NewChaCha8([32]byte{})
+	r := rand.New(noise)
+	for i := range 150 {
+		link := make([]byte, 100+r.IntN(460))
+		_, _ = noise.Read(link)
+		text := "outrider://c/#" + base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(link)
+		code, err := deeplink.QR(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		narrowest := 3 * (code.Size + 2*quietZone)
+		width := narrowest + r.IntN(370-narrowest)
+		if got, err := readQR(screenshot(t, code, width)); err != nil || got != text {
+			t.Errorf("link %d, %d modules in %d pixels: %v", i, code.Size, width, err)
+		}
+	}
 }
