@@ -56,6 +56,7 @@ func readQR(r io.Reader) (text string, err error) {
 	if err != nil {
 		return "", errNoQR
 	}
+	// Try the library's search, then the picture as a bare code, and then a wider search.
 	for _, hint := range []gozxing.DecodeHintType{gozxing.DecodeHintType_TRY_HARDER, gozxing.DecodeHintType_PURE_BARCODE} {
 		if code, err := qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{hint: true}); err == nil {
 			return code.GetText(), nil

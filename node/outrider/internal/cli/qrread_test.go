@@ -154,7 +154,29 @@ func TestScreenshotsAreRead(t *testing.T) {
 		narrowest := 3 * (code.Size + 2*quietZone)
 		width := narrowest + r.IntN(370-narrowest)
 		if got, err := readQR(screenshot(t, code, width)); err != nil || got != text {
-			t.Errorf("link %d, %d modules in %d pixels: %v", i, code.Size, width, err)
+			t.Errorf("link %d, %d modules in %d pixels: %.40q, %v", i, code.Size, width, got, err)
 		}
+	}
+}
+
+func TestAPictureOfFinderPatternsIsRefusedCheaply(t *testing.T) {
+	const pixels, tile, tiles = 3, 10, 30
+	img := image.NewGray(image.Rect(0, 0, pixels*tile*tiles, pixels*tile*tiles))
+	for y := range img.Rect.Dy() {
+		for x := range img.Rect.Dx() {
+			dx, dy := x/pixels%tile-4, y/pixels%tile-4
+			if ring := max(dx, -dx, dy, -dy); ring == 2 || ring > 3 {
+				img.SetGray(x, y, color.Gray{Y: 255})
+			}
+		}
+	}
+	var b bytes.Buffer
+	if err := png.Encode(&b, img); err != nil {
+		t.Fatal(err)
+	}
+	var err error
+	allocations := testing.AllocsPerRun(1, func() { _, err = readQR(bytes.NewReader(b.Bytes())) })
+	if !errors.Is(err, errNoQR) || allocations > 100_000 {
+		t.Errorf("%v after %.0f allocations", err, allocations)
 	}
 }

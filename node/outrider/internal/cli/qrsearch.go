@@ -11,9 +11,11 @@ import (
 )
 
 const (
+	// candidatesMax bounds the finder patterns in a picture, since the library compares any three.
+	candidatesMax = 300
 	// cornerSetsMax bounds the sets of three finder patterns that are tried as the corners of a code.
 	cornerSetsMax = 256
-	// sizeTolerance is how far the measured width of a module may be from the true one.
+	// sizeTolerance is the fraction by which a code's side may differ from the measured one.
 	sizeTolerance = 0.1
 
 	// The side of a QR code, in modules.
@@ -21,15 +23,23 @@ const (
 	finderSide                 = 7
 )
 
-// searchQR reads a code that the library's reader misses. That reader settles on three finder
-// patterns, although data can resemble one, and on one size, although it measures in whole pixels.
+// searchQR reads a code that the library's reader misses. That reader tries one set of three
+// finder patterns and one size. But data can resemble a finder pattern, and rounding to whole
+// pixels can give the wrong size. It panics beyond candidatesMax, and the library may panic too.
 func searchQR(picture *gozxing.BinaryBitmap) (string, error) {
 	pixels, err := picture.GetBlackMatrix()
 	if err != nil {
 		return "", errNoQR
 	}
-	everyRow := map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_TRY_HARDER: true}
-	sets, err := multidetector.NewMultiFinderPatternFinder(pixels, nil).FindMulti(everyRow)
+	candidates := 0
+	count := func(gozxing.ResultPoint) {
+		candidates++
+		if candidates > candidatesMax {
+			panic(errNoQR) // the library has no other way to stop
+		}
+	}
+	tryHarder := map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_TRY_HARDER: true}
+	sets, err := multidetector.NewMultiFinderPatternFinder(pixels, count).FindMulti(tryHarder)
 	if err != nil {
 		return "", errNoQR
 	}
