@@ -14,7 +14,6 @@ package frameauth
 import (
 	"bytes"
 	crand "crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -300,16 +299,7 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 	var prefix []byte
 	switch p.kind {
 	case kindWho:
-		e.plans = slices.DeleteFunc(e.plans, func(o plan) bool {
-			together := o.kind == kindWho && o.key.mark == p.key.mark
-			if together && len(p.body) < min(room, 128) {
-				p.body = binary.BigEndian.AppendUint32(p.body, o.name)
-			}
-			return together
-		})
-		e.airtime(p.key).whos.Charge(now, e.period())
-		e.awaitAnswers(now)
-		return [][]byte{e.seal(p.key, kindWho, p.body)}
+		return [][]byte{e.sendQuestions(now, p.key)}
 	case kindNewer:
 		if p.toKnown && !e.anybodyLags(now) {
 			e.cancel(p)
@@ -385,32 +375,6 @@ func (e *Endpoint) Open(now, at time.Duration, raw []byte) (payloads []Payload, 
 		return e.accept(now, arrival{f, at})
 	}
 	return nil, false
-}
-
-func (e *Endpoint) onWho(now time.Duration, f frame) {
-	for b := f.body[:min(len(f.body), 128)]; len(b) >= 4; b = b[4:] {
-		if name := binary.BigEndian.Uint32(b); name != e.Name() {
-			e.cancel(plan{kind: kindWho, key: f.key, name: name})
-		} else if now >= e.helloAt && e.answersUnder(now, f.key) && !e.answerPlanned(now, kindHello, f.key) {
-			e.plan(plan{kind: kindHello, key: f.key, due: max(now+e.jitter()/2, e.airtime(f.key).hellos.Ready(32*e.period()))})
-		}
-	}
-}
-
-// awaitAnswers spaces questions, since an answer waits behind those to all others.
-func (e *Endpoint) awaitAnswers(now time.Duration) {
-	e.whoAt = now + 3*e.cfg.Quiet()
-	if len(e.sessions) > crowd {
-		e.whoAt = now + max(2*e.cfg.Quiet(), 2*time.Second)
-	}
-}
-
-func (e *Endpoint) askWho(now time.Duration, f frame) {
-	p := plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.opening, e.whoAt, e.airtime(f.key).whos.Ready(12*e.period())) + e.jitter()}
-	if e.cfg.Packet != nil { // its next frame may be many minutes away
-		p.repeats = 2
-	}
-	e.plan(p)
 }
 
 // verify checks counter and signature, and bounds the work that false ones can cause.
@@ -492,7 +456,7 @@ func (e *Endpoint) introduced(now time.Duration, s *session, f frame) (payloads 
 			p.Save(e.sessions.marshal())
 		}
 	}
-	e.cancel(plan{kind: kindWho, key: f.key, name: s.id.name()})
+	e.takeQuestions(func(p plan) bool { return p.name == s.id.name() })
 	if s.admitted && e.isOld(f.key) {
 		e.usesOldSecret(now, s, f.key)
 	}

@@ -68,7 +68,7 @@ func requested(mask uint8, all [][]byte) (selected [][]byte) {
 
 // onPacketWho reads questions whose first byte says what is lacking.
 func (e *Endpoint) onPacketWho(now time.Duration, f frame) {
-	for b := f.body[:min(len(f.body), 128)]; len(b) >= 4; b = b[4:] {
+	for b := f.body[:min(len(f.body), maxQuestionBytes)]; len(b) >= 4; b = b[4:] {
 		mask, name := b[0], uint24(b[1:])
 		answer := plan{kind: kindHello, key: f.key, due: max(now, e.airtime(f.key).hellos.Ready(32*e.period())) + e.jitter()}
 		switch ours := e.lacking(name); {
@@ -102,18 +102,18 @@ func (e *Endpoint) introduce(now time.Duration, p plan) (frames [][]byte) {
 	switch p.kind {
 	case kindWho:
 		var body []byte
-		again := max(now+6*e.cfg.Quiet(), e.airtime(p.key).whos.Ready(12*e.period())) + 3*e.jitter()
+		again := max(now+6*e.cfg.Quiet(), e.airtime(p.key).whos.Ready(questionBurst*e.period())) + 3*e.jitter()
 		for i := range e.plans {
 			if o := &e.plans[i]; o.kind == kindWho && o.key.mark == p.key.mark {
 				o.repeats, o.due = o.repeats-1, again
-				if len(body) < 128 {
+				if len(body) < maxQuestionBytes {
 					body = binary.BigEndian.AppendUint32(body, uint32(e.lacking(o.name))<<24|o.name)
 				}
 			}
 		}
 		e.plans = slices.DeleteFunc(e.plans, func(o plan) bool { return o.repeats < 0 })
 		e.airtime(p.key).whos.Charge(now, 3*e.period())
-		e.awaitAnswers(now)
+		e.whoAt = now + e.answerTime()
 		return [][]byte{e.seal(p.key, kindWho, body)}
 	case kindHello:
 		frames, e.helloAt = [][]byte{e.seal(p.key, kindHello, e.claim)}, now+e.cfg.Quiet()/2

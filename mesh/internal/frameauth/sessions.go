@@ -43,6 +43,16 @@ func (t sessions) get(id sessionID) *session {
 	return nil
 }
 
+// running counts the sessions that were heard lately, admitted or not.
+func (t sessions) running(now time.Duration) (count int) {
+	for _, s := range t {
+		if now-s.heard < maxSilence {
+			count++
+		}
+	}
+	return count
+}
+
 // victim returns the session that has to make room for another of a node, if any: the one
 // silent for longest, and one that is not admitted first. While all of a node's sessions may
 // be running the youngest goes, or recordings of earlier runs would push the real one out.
