@@ -52,7 +52,7 @@ type Plan struct {
 	Forming time.Duration
 	// TextEvery replaces the 20 to 30 s between texts, for a short run.
 	TextEvery time.Duration
-	// FlashEvery replaces the minute between FLASH messages.
+	// FlashEvery replaces the minute between FLASH messages. The first comes after a third of it.
 	FlashEvery time.Duration
 	// Alarm makes the first message after power-on a FLASH.
 	Alarm bool

@@ -107,7 +107,7 @@ func (r *run) work() {
 	for at := r.Work / 72; at < r.Work; at += cmp.Or(r.TextEvery, time.Duration(20_000+r.draw(10_000))*time.Millisecond) {
 		writeAt(at, "text")
 	}
-	for at := r.Work / 9; at < r.Work; at += cmp.Or(r.FlashEvery, time.Minute) {
+	for at := cmp.Or(r.FlashEvery/3, r.Work/9); at < r.Work; at += cmp.Or(r.FlashEvery, time.Minute) {
 		writeAt(at, "flash")
 	}
 	if r.Events {

@@ -46,9 +46,16 @@ func drawRadio(seed uint64) drawnRadio {
 	// Positions take up to a quarter. A message is sent up to three times, and a FLASH is answered by all.
 	d.TextEvery = max(25*time.Second, 50*deliveryAirtime(d.path[0]))
 	d.FlashEvery = 2 * d.TextEvery
-	d.Idle, d.Work, d.Rest = 3*d.TextEvery, 6*d.TextEvery, 12*d.TextEvery
-	d.Forming = d.Work
+	d.Idle, d.Forming, d.Rest = 3*d.TextEvery, 6*d.TextEvery, 12*d.TextEvery
+	d.Work = time.Duration(flashCount(p.Nodes-1)) * d.FlashEvery
 	return d
+}
+
+// flashCount returns how many FLASH messages a stable median needs. At 30 % loss, one delivery in ten
+// loses both of its copies, so chance would decide the median of a few.
+func flashCount(readers int) int {
+	const fewestMessages, fewestDeliveries = 3, 12
+	return max(fewestMessages, (fewestDeliveries+readers-1)/readers)
 }
 
 func (d drawnRadio) String() string {
