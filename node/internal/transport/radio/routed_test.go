@@ -683,10 +683,12 @@ func TestPathRequestsCostBoundedAirtime(t *testing.T) {
 		a.startRouted(2)
 		a.keepContacts()
 		time.Sleep(time.Minute)
+		// A request that names nobody is a first one, whose answers have a back-off of their own.
+		note := pathNote{statement: statement{To: 1}}
 		flood := func(key []byte, sealedFor, from netip.Addr) time.Duration {
 			before := a.airtime()
 			for seq := range uint32(600) {
-				b, _ := seal(key, sealedFor, header{Kind: kindPathRequest, Node: 9, Session: 9, Seq: seq}, encode(trainRequest{seq, maxFrame}, pathNote{}.encode()))
+				b, _ := seal(key, sealedFor, header{Kind: kindPathRequest, Node: 9, Session: 9, Seq: seq}, encode(trainRequest{seq, maxFrame}, note.encode()))
 				a.hosts[0].in <- datagram{data: wrap(b, 0), from: netip.AddrPortFrom(from, Port), at: time.Now()}
 				time.Sleep(time.Second / 2)
 			}
