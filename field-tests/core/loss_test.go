@@ -240,6 +240,23 @@ func TestRetryAndSyncFindASilentLoss(t *testing.T) {
 	arrived(t, c.ctx, c.Bravo, "alice", 3, file)
 }
 
+// No counter moves during a chunk of a file. This one takes 37 s, longer than a sync waits for progress.
+func TestSyncWaitsForAFileOnAThinLink(t *testing.T) {
+	t.Parallel()
+	const size, bytesPerSecond = 520_000, 14_000
+	c := newLossyCore(t, scenario.Binary(t))
+	disconnect(c.BravoWay)
+	c.AlphaWay.Thin(bytesPerSecond)
+	before, _, _ := c.AlphaWay.Passed()
+	_, err := c.Alpha.API.SendFile(c.ctx, "bob", "map", bytes.NewReader(noise(3, size)))
+	must(t, err)
+	_, err = c.Alpha.CLI(c.ctx, "", "core", "sync", "--wait", "2m")
+	must(t, err)
+	if up, _, _ := c.AlphaWay.Passed(); up-before < size {
+		t.Errorf("the sync was complete after %d of %d bytes", up-before, size)
+	}
+}
+
 // One of two gateways falls silent without closing its link, as when it drives away.
 func TestGatewayTakesOverFromOneThatHasLeft(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,6 @@
 package uplink
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -10,13 +9,6 @@ import (
 )
 
 var _ Core = (*Uplink)(nil)
-
-// Timing of Sync, which implements `outrider core sync`.
-const (
-	syncPoll    = 100 * time.Millisecond  // between two checks of the status
-	syncQuiet   = 1500 * time.Millisecond // Sync ends after this long in sync and without progress; the agents have reconciled by then
-	syncStalled = 5 * time.Second         // Sync ends after this long without progress, even if not in sync
-)
 
 // Core returns the state of the connection to the core. It returns the zero status if u is nil.
 func (u *Uplink) Core() (out CoreStatus) {
@@ -102,47 +94,6 @@ func (u *Uplink) backlog(out *CoreStatus) {
 		if nb.Peer == CoreNode && out.Up {
 			out.Waiting = nb.Queued + nb.Unanswered + store.share.waiting() + int(c.repairer.pending.Load())
 			out.InSync = out.Waiting == 0 && nb.InFlight == 0 && out.Arriving == 0 && store.files.idle() && !c.verifier.busy()
-		}
-	}
-}
-
-// Sync contacts the core now and verifies the items that the core has acknowledged. It returns
-// the status when both sides are in sync, when progress has stopped, or when ctx ends.
-func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
-	if u == nil || u.broken != nil {
-		return u.Core(), nil
-	}
-	u.mu.Lock()
-	c := u.session
-	u.mu.Unlock()
-	if c != nil {
-		c.verifier.sweepNow()
-		c.cursor.Relist() // a feed needs no lists, and its cursor is empty
-		c.wakeCatchUp()
-	}
-	u.edge.Poke()
-	if _, _, err := u.edge.Up(ctx); err != nil {
-		return u.Core(), nil // the status carries the reason
-	}
-	tick := time.NewTicker(syncPoll)
-	defer tick.Stop()
-	moved, last := time.Now(), CoreStatus{}
-	for {
-		select {
-		case <-ctx.Done():
-			return u.Core(), nil
-		case <-tick.C:
-		}
-		st := u.Core()
-		if st.Stored+st.Present+st.Pulled+st.Resent+st.Checked != last.Stored+last.Present+last.Pulled+last.Resent+last.Checked || st.Waiting != last.Waiting {
-			moved = time.Now()
-		}
-		last = st
-		if st.Up && time.Since(moved) >= syncQuiet {
-			u.edge.Poke() // send receipts now; they would otherwise wait to be batched
-		}
-		if quiet := time.Since(moved); st.InSync && quiet >= syncQuiet || quiet >= syncStalled {
-			return st, nil
 		}
 	}
 }

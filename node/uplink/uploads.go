@@ -109,6 +109,9 @@ func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 // idle reports whether no file has chunks left to upload. Chunks that the node's own disk has
 // lost do not count.
 func (f *coreFiles) idle() bool {
+	if len(f.querySlots) > 0 { // the answer may show missing chunks
+		return false
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for root, file := range f.byRoot {

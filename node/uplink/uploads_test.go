@@ -151,6 +151,25 @@ func TestFileThatTheDiskHasLostDoesNotKeepASyncOpen(t *testing.T) {
 	}
 }
 
+func TestAnUnansweredQueryAboutAFileKeepsASyncOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		down := newDownloads(nil, func(blob.Root) ([]int, bool) { return nil, true }, nil)
+		files := newCoreFiles(t.Context(), &deafEdge{}, down)
+		opened := make(chan error)
+		go func() {
+			_, err := files.open(blob.Descriptor{Root: blob.Root{1}, Length: blob.LeafSize})
+			opened <- err
+		}()
+		synctest.Wait()
+		if files.idle() {
+			t.Error("idle before the core has said which chunks it has")
+		}
+		if err := <-opened; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // After a start all files are looked for. Few questions are on their way at a time,
 // or a message would wait behind thousands.
 func TestCoreIsAskedForFewFilesAtOnce(t *testing.T) {
