@@ -2,6 +2,7 @@ package broadcast
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -113,6 +114,7 @@ type neighbours struct {
 	due    Time         // when the list needs a frame of its own
 	repeat int          // how many more frames should carry it
 	told   Time
+	width  int    // of the list that was told then
 	turn   int    // where a partial list goes on
 	lost   []Time // when contacts have timed out, the oldest first; each new neighbour makes up for one
 
@@ -217,8 +219,8 @@ func (t *neighbours) hearsAllWell(n *neighbour) bool {
 // hidden reports whether a neighbour hears a node that this one does not.
 func (t *neighbours) hidden() bool { return slices.ContainsFunc(t.all, t.leadsFurther) }
 
-// relays reports whether this node is the best relay between two neighbours: the cheapest, and
-// among those the one with the lowest name. Names are compared after an XOR with mix.
+// relays reports whether this node is the best relay between two neighbours: the cheapest, then
+// the widest if the metric says so, then the one with the lowest name. Names are compared after an XOR with mix.
 func (t *neighbours) relays(mix Name, from, to *neighbour) bool {
 	own := t.through(from, to)
 	return !slices.ContainsFunc(t.all, func(n *neighbour) bool {
@@ -226,9 +228,34 @@ func (t *neighbours) relays(mix Name, from, to *neighbour) bool {
 			return false
 		}
 		cost := t.between(from, n) + t.between(n, to)
-		better := cost < own || cost == own && n.name^mix < t.self^mix
-		return better && (n.grades || t.electsItself(n, mix, from, to))
+		order := cmp.Or(cmp.Compare(cost, own), t.compareWidth(n), cmp.Compare(n.name^mix, t.self^mix))
+		return order < 0 && (n.grades || t.electsItself(n, mix, from, to))
 	})
+}
+
+// compareWidth is negative if a neighbour is a wider relay than this node. Both count as they were
+// last listed, so that all nodes agree on the order. An earlier release goes by names alone.
+func (t *neighbours) compareWidth(n *neighbour) int {
+	if !t.widest || !n.grades {
+		return 0
+	}
+	return cmp.Compare(t.width, width(maps.Values(n.hears), func(l listing) grade { return l.grade }))
+}
+
+// width counts the good and fair links of a node. The lists of a crowd can be partial, so all its
+// nodes have the same width.
+func width[Link any](links iter.Seq[Link], gradeOf func(Link) grade) int {
+	all, usable := 0, 0
+	for l := range links {
+		all++
+		if gradeOf(l) <= fair {
+			usable++
+		}
+	}
+	if all > crowd {
+		return crowd
+	}
+	return usable
 }
 
 // electsItself reports whether a neighbour that knows no grades will relay. It does so only between
@@ -263,6 +290,7 @@ func (t *neighbours) fill(now Time, b *builder, period time.Duration) {
 		t.due = never
 		t.repeat = max(t.repeat-1, 0)
 		t.told = now
+		t.width = width(slices.Values(t.all), func(n *neighbour) grade { return n.delivery.grade })
 		t.turn = (t.turn + len(r.words)) % max(len(t.all), 1)
 	}
 }

@@ -178,6 +178,9 @@ type metric struct {
 	bothWays bool
 	// squared makes a fair link cost more than two good ones. It spends airtime to save repairs.
 	squared bool
+	// widest prefers the relay with more usable links among those of one cost. Every relay puts speech
+	// on the air once more, so one that serves all must not share the work.
+	widest bool
 }
 
 // cost is that of a link with a grade in each direction. An unknown direction is taken to be like

@@ -224,6 +224,64 @@ func (lists neighbourhood) table() *neighbours {
 	return t
 }
 
+func TestTheWiderOfTwoRelaysRepeatsTalk(t *testing.T) {
+	crowded := map[Name]grade{1: good, 2: good}
+	for name := range Name(crowd) {
+		crowded[100+name] = bad
+	}
+	for name, c := range map[string]struct {
+		other Name
+		list  map[Name]grade
+		want  bool
+	}{
+		"it is narrower":              {3, map[Name]grade{1: good, 2: good}, true},
+		"it is as wide":               {3, map[Name]grade{1: good, 2: good, 5: good}, false},
+		"it is wider":                 {7, map[Name]grade{1: good, 2: good, 5: good, 9: fair}, false},
+		"it has heard a stray frame":  {7, map[Name]grade{1: good, 2: good, 5: good, 9: bad}, true},
+		"it is in a crowd":            {7, crowded, false},
+		"it is of an earlier release": {3, map[Name]grade{1: unknown, 2: unknown}, false},
+	} {
+		near := neighbourhood{1: {c.other: good, 5: good}, 2: {c.other: good, 5: good}, c.other: c.list}.table()
+		near.widest = true
+		near.tell(0)
+		near.fill(0, newBuilder(smallestFullFrame), 0)
+		if got := near.relays(0, near.get(1), near.get(2)); got != c.want {
+			t.Errorf("%s: this node relays = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestARelayOfTalkKeepsItsRoomThroughADip(t *testing.T) {
+	w := newWorld(t, radio{nodes: 3, bps: 64_000, chain: true}, 1)
+	w.talkers(3)
+	relay, now := w.all[1], w.now
+	full := relay.meter.rate
+	for i, step := range []struct {
+		rate int64
+		span time.Duration
+		room bool // at its end
+	}{
+		{full, sec, true},
+		{full / 3, 2 * sec, true},
+		{full, sec, true},
+		{full / 3, 2 * sec, true},
+		{full / 3, sec, false},
+		{full, sec, true},
+		{full / 10, sec, false},
+		{full / 3, sec, false},
+	} {
+		relay.meter.rate = step.rate
+		now += step.span
+		got, until := relay.TalkStatus(now)
+		if (got.Streams >= 200) != step.room || (got.Streams >= 100) != (step.rate >= full/3) {
+			t.Errorf("step %d: streams = %d %% at %d B/s, want room for relayed speech = %t", i, got.Streams, step.rate, step.room)
+		}
+		if dip := step.room && step.rate < full; dip && until != now+sec {
+			t.Errorf("step %d: the status holds for %v, want 1s", i, until-now)
+		}
+	}
+}
+
 func TestARelayOfAnEarlierReleaseIsReliedOnOnlyWhereItRelays(t *testing.T) {
 	earlier := map[Name]grade{1: unknown, 2: unknown}
 	for name, c := range map[string]struct {
@@ -442,7 +500,7 @@ func TestRoutesOfTalkIgnoreADipOfTheRateAndFollowAFall(t *testing.T) {
 }
 
 func TestRoutesOfTalkFollowASteepFallAtOnce(t *testing.T) {
-	const fast, slow = 125_000, 2_000
+	const fast, slow = 125_000, 1_000
 	s := newWorld(t, radio{nodes: 1, bps: 1_000_000}, 1).all[0]
 	s.meter.adopt(fast)
 	s.TalkStatus(0)

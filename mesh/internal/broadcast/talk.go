@@ -77,17 +77,17 @@ type TalkStatus struct {
 // TalkStatus returns the status, and when it changes by itself.
 func (e *Engine) TalkStatus(now Time) (s TalkStatus, until Time) {
 	plan, t := e.planSpeech(), &e.talk
-	streams := min(max(speechLimit*100/plan.share, 1), maxStreams)
-	t.capacity.note(now, capacity{plan.share, e.meter.rate})
+	until = t.capacity.note(now, capacity{plan.share, e.meter.rate})
+	streams := min(max(speechLimit*100/t.capacity.present.share, 1), maxStreams)
 	rate := t.capacity.best().rate
 	if largeStep(int64(streams), int64(t.status.Streams)) || largeStep(rate, t.status.Rate) {
 		t.status = TalkStatus{Streams: streams, Rate: rate, Repair: (plan.period + 2*plan.air).Round(50 * time.Millisecond)}
 	}
-	s, until = t.status, never
+	s = t.status
 	calls := e.CallShare(now)
 	s.Blocked = now < t.late || e.gate.closed || calls > 0 && calls+plan.share > speechLimit
 	if s.Blocked {
-		until = now + time.Second
+		until = min(until, now+time.Second)
 	}
 	return s, until
 }
@@ -98,7 +98,7 @@ func largeStep(a, b int64) bool { return 5*max(a, b) > 6*min(a, b) }
 // speechMetric avoids fair links only on a channel with room to spare. On a fuller one their losses
 // are often collisions, to which a relay would add.
 func (e *Engine) speechMetric() metric {
-	return metric{self: e.cfg.Self, bothWays: true, squared: e.roomy()}
+	return metric{self: e.cfg.Self, bothWays: true, squared: e.roomy(), widest: true}
 }
 
 // WeakLinks returns the neighbours whose link is not good in both directions. The value is how
@@ -119,7 +119,7 @@ func (e *Engine) Relayed(now Time) (from []Name, throughOlder bool) {
 	// A neighbour that is back after a few lost frames stays a talker, or its routes would end.
 	metBy := now - e.settlingTime()
 	excluded := func(n *neighbour) bool { return !n.talks || !n.confirmed || n.met >= metBy }
-	talkers := neighbours{metric: e.speechMetric(), all: slices.DeleteFunc(slices.Clone(e.near.all), excluded)}
+	talkers := neighbours{metric: e.speechMetric(), width: e.near.width, all: slices.DeleteFunc(slices.Clone(e.near.all), excluded)}
 	for _, n := range talkers.all {
 		elected := func(to Name) bool { return talkers.relays(0, n, talkers.get(to)) }
 		if len(n.stream.state) > 0 && slices.ContainsFunc(talkers.beyond(n), elected) {

@@ -6,6 +6,10 @@ import "time"
 // capacity. They follow a fall within twice that.
 const capacitySpan = 15 * time.Second
 
+// longestDip is how long the estimate must leave no room for relayed speech until that counts. A burst
+// of messages causes shorter dips, and a relay that resigns for a moment delays speech by seconds.
+const longestDip = 3 * time.Second
+
 // A capacity is what the channel offers to one speaker. The zero value is unknown.
 type capacity struct {
 	share int   // per cent of the channel that the speaker takes
@@ -28,17 +32,32 @@ func (c capacity) bestOf(o capacity) capacity {
 type recentCapacity struct {
 	spans [2]capacity // the current one and the one before
 	until Time
+
+	present  capacity // the last one that counted
+	dipUntil Time     // until when a lack of room is taken for a dip
 }
 
-// note takes the present capacity. A fall that leaves no room for relayed speech counts at once.
-func (r *recentCapacity) note(now Time, current capacity) {
+// note takes the present capacity. A fall that leaves no room for relayed speech counts after
+// longestDip, and one that leaves none for any speech at once. The result is when a dip would count.
+func (r *recentCapacity) note(now Time, current capacity) Time {
+	hasRoom := 2*current.share <= speechLimit
 	switch {
-	case now >= r.until+capacitySpan || 2*current.share > speechLimit:
+	case hasRoom:
+		r.dipUntil = now + longestDip
+	case now < r.dipUntil && current.share <= speechLimit:
+		return r.dipUntil
+	default:
+		r.dipUntil = 0
+	}
+	r.present = current
+	switch {
+	case now >= r.until+capacitySpan || !hasRoom:
 		r.spans, r.until = [2]capacity{}, now+capacitySpan
 	case now >= r.until:
 		r.spans, r.until = [2]capacity{{}, r.spans[0]}, r.until+capacitySpan
 	}
 	r.spans[0] = r.spans[0].bestOf(current)
+	return never
 }
 
 func (r *recentCapacity) best() capacity { return r.spans[0].bestOf(r.spans[1]) }

@@ -253,6 +253,25 @@ func TestCallsCountForAllNodes(t *testing.T) {
 	}
 }
 
+func TestOneRelayOfTalkServesAllThatItCan(t *testing.T) {
+	const nodes, middle = 5, 2
+	for seed := range uint64(8) {
+		w := newWorld(t, radio{nodes: nodes, bps: 64_000}, seed)
+		place := rand.New(rand.NewPCG(seed, 1)).Perm(nodes) // so the order of names differs
+		w.apart = func(a, b int) bool { return max(place[a]-place[b], place[b]-place[a]) > 2 }
+		w.talkers(nodes)
+		for i, s := range w.all {
+			want := 0
+			if place[i] == middle {
+				want = nodes - 1
+			}
+			if from, _ := s.Relayed(w.now); len(from) != want {
+				t.Errorf("seed %d: the station at place %d relays for %d neighbours, want %d", seed, place[i], len(from), want)
+			}
+		}
+	}
+}
+
 func TestRelaysAreElectedAmongNodesThatKnowTalk(t *testing.T) {
 	w := newWorld(t, radio{nodes: 3, bps: 64_000, chain: true}, 1)
 	w.talkers(3)
