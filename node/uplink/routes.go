@@ -81,7 +81,8 @@ func Routes(c Core) (t httpd.Table) {
 	t.Handle("POST /v1/core/sync", httpd.Operator, r.sync).Describe(httpd.Doc{
 		Summary: "Sync with the core", Request: wire.CoreSync{}, Response: wire.Core{},
 		Text: "Contacts the core at once, and verifies what it has acknowledged. Waits up to `wait_s` (1 to 600), and responds " +
-			"as `GET /v1/core` once everything has crossed or progress has stopped. `409 no_core` if no core is configured.",
+			"as `GET /v1/core` once all messages and uploads are transferred or progress has stopped. " +
+			"It does not wait for downloads of files. `409 no_core` if no core is configured.",
 	})
 	return t
 }

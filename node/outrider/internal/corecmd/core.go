@@ -125,11 +125,11 @@ func coreSyncCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sync",
 		Short: "Sync with the core now and wait for the result",
-		Long: `Sync connects to the core now and returns when everything is transferred or
-progress stops. It also checks that the core still has all that it has
-acknowledged, at about 25 bytes an item, and uploads what is missing. The node
-does both automatically whenever the backhaul is up; this command is for scripts
-and short connection windows.`,
+		Long: `Sync connects to the core now and returns when all messages and uploads are
+transferred or progress stops. It does not wait for downloads of files. It also
+checks that the core still has all that it has acknowledged, at about 25 bytes
+an item, and uploads what is missing. The node does both automatically whenever
+the backhaul is up; this command is for scripts and short connection windows.`,
 		Example:     "  outrider core sync\n  outrider core sync --wait 5m --json",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitConflict, cli.ExitBusy),
