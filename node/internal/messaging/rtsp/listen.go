@@ -17,7 +17,7 @@ const (
 	maxConns       = 256
 	maxConnsOfHost = 40 // one machine may relay all cameras
 
-	// Limits of a connection without a stream. The library has none for the first request.
+	// Limits of a connection without a stream.
 	setupTime  = 20 * time.Second
 	setupBytes = 64 << 10
 

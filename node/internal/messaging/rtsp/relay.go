@@ -29,12 +29,12 @@ func newRelay(lib *gortsplib.Server, desc *description.Session) (*relay, error) 
 // fromRTSP gives RTSP viewers all tracks of a publisher, and the forwarder those that WebRTC carries.
 func fromRTSP(lib *gortsplib.Server, forwarder *rtc.Server, name string, session *gortsplib.ServerSession) (*relay, error) {
 	desc := session.AnnouncedDescription()
-	r, err := newRelay(lib, desc)
+	video, audio, described := mainTracks(desc)
+	repack, err := newRepacker(video)
 	if err != nil {
 		return nil, err
 	}
-	video, audio, described := mainTracks(desc)
-	repack, err := newRepacker(video)
+	r, err := newRelay(lib, desc)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,6 @@ func fromRTSP(lib *gortsplib.Server, forwarder *rtc.Server, name string, session
 			packets = repack(pkt)
 		}
 		for _, p := range packets {
-			p.Timestamp = pkt.Timestamp
 			_ = r.stream.WritePacketRTP(m, p) // fails if the packet exceeds an MTU, or the stream is closed
 			if f == video || f == audio {
 				r.feed.Write(f == video, *p)

@@ -18,30 +18,43 @@ const maxPayload = 1180
 // A repacker collects a frame, and returns it in packets of maxPayload. It drops a damaged one.
 type repacker func(*rtp.Packet) []*rtp.Packet
 
-// newRepacker returns nil for a format that is passed on as it comes.
+// newRepacker returns nil for a format that is passed on as it comes. Otherwise it changes the format
+// to describe the new packets.
 func newRepacker(f format.Format) (repacker, error) {
 	switch f := f.(type) {
 	case *format.H264:
 		dec, err := f.CreateDecoder()
-		enc := &rtph264.Encoder{PayloadType: f.PayloadTyp, PayloadMaxSize: maxPayload, PacketizationMode: 1}
+		f.PacketizationMode = 1 // mode 0 forbids the fragments of a large unit
+		enc := &rtph264.Encoder{PayloadType: f.PayloadTyp, PayloadMaxSize: maxPayload, PacketizationMode: f.PacketizationMode}
 		sets := parameterSets{f.SPS, f.PPS}
-		return chain(dec.Decode, func(units [][]byte) ([]*rtp.Packet, error) { return enc.Encode(sets.complete(units)) }), errors.Join(err, enc.Init())
+		return chain(dec.Decode2, func(units [][]byte) ([]*rtp.Packet, error) { return enc.Encode(sets.complete(units)) }), errors.Join(err, enc.Init())
 	case *format.H265:
 		dec, err := f.CreateDecoder()
 		enc := &rtph265.Encoder{PayloadType: f.PayloadTyp, PayloadMaxSize: maxPayload}
-		return chain(dec.Decode, enc.Encode), errors.Join(err, enc.Init())
+		return chain(dec.Decode2, enc.Encode), errors.Join(err, enc.Init())
 	case *format.VP8:
 		dec, err := f.CreateDecoder()
 		enc := &rtpvp8.Encoder{PayloadType: f.PayloadTyp, PayloadMaxSize: maxPayload}
-		return chain(dec.Decode, enc.Encode), errors.Join(err, enc.Init())
+		decode := func(pkt *rtp.Packet) ([]byte, uint32, error) {
+			frame, err := dec.Decode(pkt)
+			return frame, pkt.Timestamp, err
+		}
+		return chain(decode, enc.Encode), errors.Join(err, enc.Init())
 	}
 	return nil, nil
 }
 
-func chain[T any](decode func(*rtp.Packet) ([]T, error), encode func([]T) ([]*rtp.Packet, error)) repacker {
-	return func(pkt *rtp.Packet) (out []*rtp.Packet) {
-		if frame, err := decode(pkt); err == nil && len(frame) > 0 {
-			out, _ = encode(frame)
+// chain takes each frame's timestamp from the decoder. If a camera sets no marker bit, a frame is
+// complete only with the first packet of the next.
+func chain[T any](decode func(*rtp.Packet) ([]T, uint32, error), encode func([]T) ([]*rtp.Packet, error)) repacker {
+	return func(pkt *rtp.Packet) []*rtp.Packet {
+		frame, timestamp, err := decode(pkt)
+		if err != nil || len(frame) == 0 {
+			return nil
+		}
+		out, _ := encode(frame)
+		for _, p := range out {
+			p.Timestamp = timestamp
 		}
 		return out
 	}

@@ -35,6 +35,7 @@ type fixture struct {
 	*testing.T
 	Config
 	thin atomic.Bool
+	edit func(*base.Request) // changes a publisher's requests
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -85,7 +86,7 @@ func (f *fixture) publish(login string, video format.Format, others ...format.Fo
 	for _, o := range others {
 		desc.Medias = append(desc.Medias, &description.Media{Type: description.MediaTypeAudio, Formats: []format.Format{o}})
 	}
-	c := &gortsplib.Client{Protocol: new(gortsplib.ProtocolTCP)}
+	c := &gortsplib.Client{Protocol: new(gortsplib.ProtocolTCP), OnRequest: f.edit}
 	if err := c.StartRecording("rtsp://"+login+f.Addr+"/gate", desc); err != nil {
 		return nil, err
 	}
@@ -104,6 +105,7 @@ func (f *fixture) publish(login string, video format.Format, others ...format.Fo
 type player struct {
 	codecs sync.Map // of which a packet has come
 	closed atomic.Bool
+	desc   *description.Session
 }
 
 func (p *player) has(codecs ...string) bool {
@@ -121,6 +123,7 @@ func (f *fixture) play(login string) (*player, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.desc = desc
 	f.must(c.SetupAll(desc.BaseURL, desc.Medias))
 	c.OnPacketRTPAny(func(_ *description.Media, f format.Format, _ *rtp.Packet) {
 		p.codecs.Store(strings.ToUpper(codecName(f)), true)
@@ -190,6 +193,57 @@ func TestRTSPCameraReachesBothKindsOfViewer(t *testing.T) {
 	})
 	if feed := f.Forwarder.Feeds()[0]; feed.Viewers != 2 || feed.Video != "H264" || !feed.Audio {
 		t.Errorf("%+v", feed)
+	}
+}
+
+func TestViewersAreToldThatUnitsComeInFragments(t *testing.T) {
+	f := newFixture(t)
+	f.edit = func(r *base.Request) { // the library's client does not publish in mode 0
+		r.Body = bytes.Replace(r.Body, []byte("packetization-mode=1"), []byte("packetization-mode=0"), 1)
+	}
+	send, err := f.publish("x:send@", h264())
+	f.must(err)
+	p, err := f.play("x:watch@")
+	f.must(err)
+	if mode := p.desc.Medias[0].Formats[0].(*format.H264).PacketizationMode; mode != 1 {
+		t.Errorf("packetization mode = %d, want 1", mode)
+	}
+	wait.Until(t, "the video", func() bool {
+		f.must(send(keyFrame))
+		return p.has("H264")
+	})
+}
+
+func TestAFrameKeepsItsTimestamp(t *testing.T) {
+	for _, c := range []struct {
+		codec   format.Format
+		payload []byte
+		marker  bool
+	}{
+		{h264(), keyFrame, true},
+		{h264(), keyFrame, false},
+		{&format.H265{}, []byte{0x26, 1, 7}, true},
+		{&format.H265{}, []byte{0x26, 1, 7}, false},
+		{&format.VP8{}, []byte{0x10, 0, 7}, true},
+	} {
+		repack, err := newRepacker(c.codec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []uint32
+		for i, timestamp := range []uint32{3000, 9000, 6000} {
+			header := rtp.Header{SequenceNumber: uint16(i), Timestamp: timestamp, Marker: c.marker}
+			for _, out := range repack(&rtp.Packet{Header: header, Payload: c.payload}) {
+				got = append(got, out.Timestamp)
+			}
+		}
+		want := []uint32{3000, 9000, 6000}
+		if !c.marker {
+			want = want[:2]
+		}
+		if got = slices.Compact(got); !slices.Equal(got, want) {
+			t.Errorf("%s, marker %t: timestamps = %v, want %v", codecName(c.codec), c.marker, got, want)
+		}
 	}
 }
 

@@ -76,7 +76,7 @@ func Serve(ctx context.Context, cfg Config) error {
 	s.congestion.paused = map[netip.Addr]time.Time{}
 	s.lib = &gortsplib.Server{
 		RTSPAddress: cfg.Addr, Handler: s, Listen: listen, WriteQueueSize: maxQueued,
-		AuthMethods: []auth.VerifyMethod{auth.VerifyMethodBasic}, // Digest needs the token, of which the node has only a hash
+		AuthMethods: []auth.Method{auth.MethodBasic}, // Digest needs the token, of which the node has only a hash
 	}
 	if err := s.lib.Start(); err != nil {
 		return fmt.Errorf("rtsp: %w", err)
