@@ -3,6 +3,7 @@ package linking
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,11 +27,21 @@ func TestOnlyTheUsersNodeGetsAVisitorsPassword(t *testing.T) {
 			if !genuine {
 				answering, key = relay, relayKey
 			}
+			var offered atomic.Bool
 			answering.OnForeignTopic(visitPrefix(home.Self()), func(topic cascade.Topic) {
-				must(newVisitOffer(answering, topic, &testSource{}, key)).run(t.Context())
+				o, err := newVisitOffer(answering, topic, &testSource{}, key)
+				if err == nil {
+					offered.Store(true)
+					o.run(t.Context())
+				} else if t.Context().Err() == nil { // when the offer leaves at the end, the bus reports the topic again and may close
+					t.Error(err)
+				}
 			})
 			began := time.Now()
 			c, _ := greet(t.Context(), visited, home.Self())
+			if !offered.Load() {
+				t.Fatalf("%s: made no offer", name)
+			}
 			if (c != nil) != genuine {
 				t.Fatalf("%s: got a session key: %v", name, c != nil)
 			}
