@@ -61,7 +61,8 @@ func TestRevokeUser(t *testing.T) {
 	t.Parallel()
 	s, link := newSquad(t)
 	bob := s.join(joinRequest(link).Link, link.Password)
-	b := up(t, bob, s.settings())
+	var bobsNode *Node
+	b := upWith(t, bob, s.settings(), func(n *Node) { bobsNode = n })
 	b.login(link.User, bobPassword)
 	s.admin.login(s.alice, alicePassword)
 	s.admin.awaitEnrolment(bobName, 1, 1)
@@ -69,7 +70,8 @@ func TestRevokeUser(t *testing.T) {
 	b.awaitState(m.ID, "delivered")
 
 	s.revoke("user", bobName)
-	awaitGeneration(t, bob, 2)
+	awaitGeneration(t, bob, 2) // the secret can arrive before the revocation
+	wait.Until(t, "the revocation at Bob's node", func() bool { return bobsNode.member.roster.Revoked(link.User) })
 	s.admin.awaitLink(bob.ID(), true)
 	err := s.post("revocations", map[string]string{"kind": "user", "who": link.User.String()})
 	wantError(t, err, nil, "409", "revoked already")
