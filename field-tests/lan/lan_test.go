@@ -95,7 +95,7 @@ func TestCrowd(t *testing.T) {
 		err := m.API.Do(ctx, "GET", "/v1/carry", nil, &terms)
 		return terms.Generation == uint64(revoked.Generation), err
 	})
-	step("everybody knows of the revocation after %.2f s", time.Since(issued).Seconds())
+	step("everybody has the new secret after %.2f s", time.Since(issued).Seconds())
 	c.must(c.links.await(ctx, "the revoked node to be alone", func() bool { return c.links.alone(out.node.String()) }))
 	step("the revoked node is alone after %.2f s", time.Since(issued).Seconds())
 
