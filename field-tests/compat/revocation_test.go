@@ -41,6 +41,7 @@ func TestRevocationAmongBoth(t *testing.T) {
 	if after := p.alice.link(t, ctx, carol); !after.Up || after.Since != before.Since {
 		t.Errorf("the link of two nodes of this tree stands since %v, it stood since %v", after.Since, before.Since)
 	}
+	p.bob.linked(t, ctx, dave, false) // the revocation travels apart from the secret
 	for _, s := range []side{p.alice, p.bob, carol} {
 		if s.link(t, ctx, dave).Up {
 			t.Errorf("%s's node is linked to the one that was removed", s.user)

@@ -379,9 +379,10 @@ func (f *force) revocation() {
 	f.policy(7)
 	f.rooms = []string{f.room(f.alice, "Afterwards", f.bob)}
 	f.talk("under the new secret")
-	if list := f.status(f.bob).Gateways.List(); slices.ContainsFunc(list, func(g wire.Gateway) bool { return g.Node == f.gateb.id }) {
-		f.t.Errorf("a revoked node counts as a gateway: %+v", list)
-	}
+	// The revocation travels apart from the secret. A gateway that is only silent stays listed.
+	f.Await("the revoked node to leave bob's list of gateways", func() (bool, error) {
+		return !slices.ContainsFunc(f.status(f.bob).Gateways.List(), func(g wire.Gateway) bool { return g.Node == f.gateb.id }), nil
+	})
 }
 
 // ciphertextOnly looks while the recipient is away, so that nothing has been deleted.
