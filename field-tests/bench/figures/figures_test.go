@@ -41,14 +41,14 @@ PASS
 
 func recorded() values {
 	return values{
-		{metric{"Page/map-slow", "s/map"}, "25", "1", "2026-01-01", "old", ""},
-		{metric{"Page/map", "s/map"}, "2", "1", "2026-01-01", "old", ""},
+		{metric{"Page/map-slow", "s/map"}, "25", "1", "2026-01-01", "old", "", "", ""},
+		{metric{"Page/map", "s/map"}, "2", "1", "2026-01-01", "old", "", "", ""},
 	}
 }
 
 func TestUpdateRecordsMedians(t *testing.T) {
 	got, want := recorded(), recorded()
-	want[0] = value{want[0].metric, "12.3", "3", "2027-02-03", "Some CPU", "0123abcd"}
+	want[0] = value{want[0].metric, "12.3", "3", "2027-02-03", "Some CPU", "0123abcd", "10", "30"}
 	if err := got.update(output, time.Date(2027, 2, 3, 0, 0, 0, 0, time.UTC)); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
@@ -62,6 +62,17 @@ func TestUpdateRecordsMedians(t *testing.T) {
 		if got.update(bad, time.Time{}) == nil {
 			t.Errorf("accepted %q", bad)
 		}
+	}
+}
+
+func TestSpreadNeedsARecordedRange(t *testing.T) {
+	l := &lookup{all: recorded(), shown: make([]bool, 2)}
+	l.all[0].least, l.all[0].most = "9.5", "1200"
+	if got, err := l.spread("Page/map-slow", "s/map"); got != "9.5 to 1,200" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if got, err := l.spread("Page/map", "s/map"); err == nil {
+		t.Errorf("a value without a range gave %q", got)
 	}
 }
 

@@ -1,5 +1,5 @@
 // Figures generates FIGURES.md and the README's table of figures from values.csv and
-// pages.tmpl. Its arguments name files of benchmark output, whose medians replace the
+// pages.tmpl. Its arguments name files of benchmark output, whose medians and ranges replace the
 // recorded values first. Run it from the top of the repository, as `make figures` does.
 package main
 

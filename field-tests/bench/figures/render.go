@@ -20,7 +20,7 @@ var readmeTable = regexp.MustCompile(`(?s)<!-- make figures -->\n.*<!-- end -->\
 func render(all values) (map[string]string, error) {
 	l := &lookup{all: all, shown: make([]bool, len(all))}
 	t, err := template.New("page").Funcs(template.FuncMap{
-		"v": l.number, "per": l.scaled, "measured": l.measured,
+		"v": l.number, "per": l.scaled, "spread": l.spread, "measured": l.measured,
 	}).Parse(pages)
 	if err != nil {
 		return nil, err
@@ -61,17 +61,10 @@ func (l *lookup) number(benchmark, unit string) (string, error) {
 
 // scaled returns a value in a larger unit, with thousands separators.
 func (l *lookup) scaled(divisor float64, benchmark, unit string) (string, error) {
-	i := slices.IndexFunc(l.all, func(v value) bool { return v.metric == metric{benchmark, unit} })
-	if i < 0 {
-		return "", fmt.Errorf("values.csv has no %s of %s", unit, benchmark)
+	v, err := l.show(benchmark, unit)
+	if err != nil {
+		return "", err
 	}
-	v := l.all[i]
-	l.shown[i] = true
-	when := v.date
-	if v.commit != "" {
-		when += " on " + v.commit
-	}
-	l.sources = append(l.sources, fmt.Sprintf("%s, %s, n=%s", when, v.cpu, v.runs))
 	text := v.number
 	if divisor != 1 {
 		x, err := strconv.ParseFloat(text, 64)
@@ -80,12 +73,45 @@ func (l *lookup) scaled(divisor float64, benchmark, unit string) (string, error)
 		}
 		text = rounded(x / divisor)
 	}
+	return withSeparators(text), nil
+}
+
+// spread returns the least and the greatest result among a value's runs.
+func (l *lookup) spread(benchmark, unit string) (string, error) {
+	v, err := l.show(benchmark, unit)
+	if err != nil {
+		return "", err
+	}
+	if v.least == "" || v.most == "" {
+		return "", fmt.Errorf("values.csv has no range for %s of %s: measure it again", unit, benchmark)
+	}
+	return withSeparators(v.least) + " to " + withSeparators(v.most), nil
+}
+
+// show finds a value, and notes that the page shows it.
+func (l *lookup) show(benchmark, unit string) (value, error) {
+	i := slices.IndexFunc(l.all, func(v value) bool { return v.metric == metric{benchmark, unit} })
+	if i < 0 {
+		return value{}, fmt.Errorf("values.csv has no %s of %s", unit, benchmark)
+	}
+	v := l.all[i]
+	l.shown[i] = true
+	when := v.date
+	if v.commit != "" {
+		when += " on " + v.commit
+	}
+	l.sources = append(l.sources, fmt.Sprintf("%s, %s, n=%s", when, v.cpu, v.runs))
+	return v, nil
+}
+
+// withSeparators groups the digits of a whole number, and leaves other text as it is.
+func withSeparators(text string) string {
 	if _, err := strconv.ParseUint(text, 10, 64); err == nil {
 		for at := len(text) - 3; at > 0; at -= 3 {
 			text = text[:at] + "," + text[at:]
 		}
 	}
-	return text, nil
+	return text
 }
 
 // measured says when, where and how often the values since its last call were measured.

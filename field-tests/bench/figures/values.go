@@ -22,11 +22,12 @@ type value struct {
 	metric
 	number, runs, date, cpu string
 	commit                  string // that was measured; empty if it was not recorded
+	least, most             string // among the runs; empty if they were not recorded
 }
 
 type values []value
 
-var columns = []string{"benchmark", "unit", "value", "runs", "date", "cpu", "commit"}
+var columns = []string{"benchmark", "unit", "value", "runs", "date", "cpu", "commit", "least", "most"}
 
 func load(name string) (values, error) {
 	f, err := os.Open(name)
@@ -43,7 +44,7 @@ func load(name string) (values, error) {
 	}
 	var all values
 	for _, r := range rows[1:] {
-		all = append(all, value{metric{r[0], r[1]}, r[2], r[3], r[4], r[5], r[6]})
+		all = append(all, value{metric{r[0], r[1]}, r[2], r[3], r[4], r[5], r[6], r[7], r[8]})
 	}
 	return all, nil
 }
@@ -51,7 +52,7 @@ func load(name string) (values, error) {
 func (all values) csv() (string, error) {
 	rows := [][]string{columns}
 	for _, v := range all {
-		rows = append(rows, []string{v.benchmark, v.unit, v.number, v.runs, v.date, v.cpu, v.commit})
+		rows = append(rows, []string{v.benchmark, v.unit, v.number, v.runs, v.date, v.cpu, v.commit, v.least, v.most})
 	}
 	var b strings.Builder
 	err := csv.NewWriter(&b).WriteAll(rows)
@@ -66,7 +67,7 @@ var (
 	failureLine = regexp.MustCompile(`(?m)^\s*(--- FAIL|FAIL|panic:)`)
 )
 
-// update records the median of each known metric in the output of `make bench`, or of
+// update records the median and range of each known metric in the output of `make bench`, or of
 // tests that print their figures in the same format.
 func (all values) update(output string, now time.Time) error {
 	if failureLine.MatchString(output) {
@@ -85,7 +86,10 @@ func (all values) update(output string, now time.Time) error {
 		if runs := measured[v.metric]; len(runs) > 0 {
 			slices.Sort(runs)
 			median := runs[(len(runs)-1)/2]/2 + runs[len(runs)/2]/2
-			all[i] = value{v.metric, rounded(median), strconv.Itoa(len(runs)), now.Format(time.DateOnly), cpu, commits[0][1]}
+			all[i] = value{
+				metric: v.metric, number: rounded(median), least: rounded(runs[0]), most: rounded(runs[len(runs)-1]),
+				runs: strconv.Itoa(len(runs)), date: now.Format(time.DateOnly), cpu: cpu, commit: commits[0][1],
+			}
 			found = true
 		}
 	}
