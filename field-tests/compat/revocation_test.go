@@ -28,6 +28,7 @@ func TestRevocationAmongBoth(t *testing.T) {
 	for _, s := range []side{p.bob, carol, dave} {
 		p.alice.linked(t, ctx, s, true)
 	}
+	p.bob.linked(t, ctx, dave, true)
 	before := p.alice.link(t, ctx, carol)
 	_, err := p.alice.CLI(ctx, scenario.AdminPassword+"\n", "revoke", "node", dave.id, "--admin-password-file", "-")
 	must(t, err)
@@ -41,8 +42,9 @@ func TestRevocationAmongBoth(t *testing.T) {
 	if after := p.alice.link(t, ctx, carol); !after.Up || after.Since != before.Since {
 		t.Errorf("the link of two nodes of this tree stands since %v, it stood since %v", after.Since, before.Since)
 	}
-	p.bob.linked(t, ctx, dave, false) // the revocation travels apart from the secret
-	for _, s := range []side{p.alice, p.bob, carol} {
+	// The revocation travels apart from the secret, and release 1 does not show when it has arrived.
+	p.bob.linked(t, ctx, dave, false)
+	for _, s := range []side{p.alice, carol} {
 		if s.link(t, ctx, dave).Up {
 			t.Errorf("%s's node is linked to the one that was removed", s.user)
 		}

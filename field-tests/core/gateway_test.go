@@ -379,7 +379,7 @@ func (f *force) revocation() {
 	f.policy(7)
 	f.rooms = []string{f.room(f.alice, "Afterwards", f.bob)}
 	f.talk("under the new secret")
-	// The revocation travels apart from the secret. A gateway that is only silent stays listed.
+	// The revocation travels apart from the secret. A dead gateway would stay listed for 25 minutes.
 	f.Await("the revoked node to leave bob's list of gateways", func() (bool, error) {
 		return !slices.ContainsFunc(f.status(f.bob).Gateways.List(), func(g wire.Gateway) bool { return g.Node == f.gateb.id }), nil
 	})
