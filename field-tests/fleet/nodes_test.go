@@ -142,8 +142,8 @@ func TestPushedSettings(t *testing.T) {
 		}
 	}
 
-	// Two pushes to a node that is away both count.
-	u.admin("nodes", "set", "bravo", "store.limit_mb=512")
+	// Two pushes to a node that is away both count. The first may arrive alone and begin its own trial.
+	u.admin("nodes", "set", "bravo", "store.limit_mb=512", "--watch", "1s")
 	u.admin("nodes", "set", "bravo", "page.lock_after=30m", "--watch", "1s")
 	settled("sent", "")
 	u.Must(bravo.Up(u.ctx))
