@@ -145,6 +145,7 @@ func TestLockedPageSaysWhyAndKeepsDraft(t *testing.T) {
 	st.must(st.Wait("the page anew", `!window.before`))
 	st.must(st.WaitMessage("for alice alone"))
 	st.must(st.Fill("#compose", "On the ridge, and"))
+	st.s.AdvanceClock(time.Hour)
 	eval[bool](st, `(now => { Date.now = () => now() + 3600000; return document.dispatchEvent(new Event('visibilitychange')); })(Date.now)`) // as a phone that wakes
 	back("Locked after a period of inactivity")
 }

@@ -119,6 +119,29 @@ func TestClockSetBackKeepsNoPageOpen(t *testing.T) {
 		return wrong;`)
 }
 
+// Otherwise the page's polls would count as input, and its session would never lock.
+func TestRequestsReportIdleTime(t *testing.T) {
+	t.Parallel()
+	failures(open(t), `const api = `+module("lib/api.mjs")+`; const wrong = [];
+		let now = Date.now(), reported;
+		Date.now = () => now;
+		const realFetch = fetch;
+		window.fetch = (url, how) => { reported = how.headers['Outrider-Idle']; return realFetch(url, how); };
+		const expect = (when, seconds) => {
+			reported = undefined;
+			api.status(true).catch(() => {});
+			if (reported !== seconds) wrong.push(when + ': ' + reported);
+		};
+		now += 60e3;
+		dispatchEvent(new Event('keydown'));
+		now += 3600e3;
+		expect('an hour after a key', '3600');
+		expect('after a request', '3600');
+		dispatchEvent(new Event('pointerdown'));
+		expect('after a touch', '0');
+		return wrong;`)
+}
+
 func TestEventParser(t *testing.T) {
 	t.Parallel()
 	failures(open(t), `const { parser } = `+module("lib/events.mjs")+`; const wrong = [];

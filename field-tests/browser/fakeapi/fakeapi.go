@@ -60,7 +60,7 @@ func New(page http.Handler, name, password string) *Server {
 	})
 	s.Rename(name, password)
 	s.start(0)
-	s.http = httptest.NewServer(s.wrap(func(w http.ResponseWriter, r *http.Request) { s.running.Load().serve(w, r) }))
+	s.http = httptest.NewServer(s.wrap(func(w http.ResponseWriter, r *http.Request) { s.running.Load().handler.ServeHTTP(w, r) }))
 	return s
 }
 
@@ -102,15 +102,6 @@ func (s *Server) serveLoginScreen(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(screen) // a browser that is gone needs no answer
 }
 
-// serve handles a request. If the browser reports an idle time of at least pageLock, because
-// the test has moved its clock, the node's clock advances too.
-func (p *process) serve(w http.ResponseWriter, r *http.Request) {
-	if idle, err := time.ParseDuration(r.Header.Get("Outrider-Idle") + "s"); err == nil && idle >= p.pageLock {
-		p.ahead.Add(int64(p.pageLock))
-	}
-	p.handler.ServeHTTP(w, r)
-}
-
 // noCalls is a call service with an empty list of calls. field-tests/calls tests real ones.
 type noCalls struct{ api.Calls }
 
@@ -147,6 +138,9 @@ func (s *Server) LockPages(after time.Duration) {
 	s.CutStreams()
 	s.http.CloseClientConnections()
 }
+
+// AdvanceClock moves the clock by which the node ages its sessions.
+func (s *Server) AdvanceClock(by time.Duration) { s.running.Load().ahead.Add(int64(by)) }
 
 // Lock ends all sessions, as `outrider lock` does.
 func (s *Server) Lock() { call[wire.Locked](s.running.Load().handler, "POST", "/v1/lock/all", "", "") }
