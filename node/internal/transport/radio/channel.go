@@ -105,7 +105,7 @@ func (s *station) unicastTargets(list []*route, size int) (to []netip.AddrPort) 
 		chosen := list[i]
 		list = slices.DeleteFunc(list, func(r *route) bool { return r != chosen && r.vanished() })
 	}
-	most := min(max(int(unicastAirtime/s.copyAirtime(size)), 1), maxUnicastCopies)
+	most := min(max(int(unicastAirtime/s.likelyAirtime(size)), 1), maxUnicastCopies)
 	for _, needed := range []bool{true, false} {
 		for _, r := range list {
 			if r.unicastOnly() == needed && r.addr.IsValid() && len(to) < most {
@@ -116,10 +116,10 @@ func (s *station) unicastTargets(list []*route, size int) (to []netip.AddrPort) 
 	return to
 }
 
-// copyAirtime is the airtime of a unicast copy of a frame. Traffic that does not arrive here
+// likelyAirtime is airtime, corrected by the rate of the broadcast link. Traffic that does not arrive here
 // lowers the rate of probes, so a higher rate of the broadcast link counts instead. That rate may be
 // out of date, so it is believed only up to fasterFactor.
-func (s *station) copyAirtime(size int) time.Duration {
+func (s *station) likelyAirtime(size int) time.Duration {
 	probed := s.airtime(size)
 	if s.observed.RateBps == 0 {
 		return probed

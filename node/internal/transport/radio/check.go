@@ -33,14 +33,17 @@ type check struct {
 	optional bool          // it has not begun, and another node's check can replace it
 	mutual   bool          // the node is asked to check the other direction
 	silent   int           // rounds in a row without an answer
+	givenUp  time.Time     // when silentRounds last ended a check; zero once it is resumed
 	pause    time.Duration // before the last recheck
 	rest     time.Time     // before which no check begins
 	failures int           // checks in a row without any answer
 
-	worked          method // answered during this check
-	asked, answered method // in the round in progress
-	telling, told   method // the blocked methods that this round states, and that the node has heard of
-	toldAt          time.Time
+	worked        method    // answered during this check
+	asked         method    // in the round in progress
+	answered      method    // since the last round ended; cleared when a check is planned or a recheck begins
+	telling, told method    // the blocked methods that this round states, and that the node has heard of
+	tellingSince  time.Time // when telling last changed; answers to earlier pings do not confirm it
+	toldAt        time.Time // when the node last confirmed told
 }
 
 // rounds is the station's side of all checks.
@@ -72,13 +75,23 @@ func (r *route) doubt(at time.Time, mutual bool) {
 	c.mutual = mutual
 	c.silent = 0
 	c.worked = 0
+	c.answered = 0
 	c.pause = 0
+}
+
+// resume continues a check that was given up before its answers arrived, as they do behind full queues.
+func (r *route) resume(now time.Time) {
+	c := &r.check
+	c.givenUp = time.Time{}
+	c.failures = 0
+	c.rest = now
+	r.doubt(now, false)
 }
 
 // checkStart is when a check begins that an urgent message has caused. The message and its
 // answers go first, and nodes that all have the same cause do not begin together.
 func (s *station) checkStart(now time.Time) time.Time {
-	return now.Add(unicastAirtime + rand.N(100*s.airtime(pingSize)))
+	return now.Add(unicastAirtime + rand.N(100*s.likelyAirtime(pingSize)))
 }
 
 // checkLost plans a check after the end of a contact. All neighbours of a node that was switched
@@ -157,7 +170,7 @@ func (s *station) methodsToAsk(r *route, now time.Time) method {
 		return all
 	case c.running, r.blocked() == byBroadcast, r.undecided():
 		return all | byUnicast
-	case r.blocked() != 0 && now.Sub(c.toldAt) > s.evidenceLife()/2:
+	case r.blocked() != 0 && (c.told != r.blocked() || now.Sub(c.toldAt) > s.evidenceLife()/2):
 		return all
 	case !r.lost.IsZero() && len(s.neighbours) == 0:
 		return all
@@ -175,8 +188,13 @@ func (s *station) beginRound(now time.Time) {
 	for _, r := range list {
 		c := &r.check
 		c.asked = s.methodsToAsk(r, now)
-		c.answered = 0
-		c.telling = r.blocked()
+		if !c.running {
+			c.answered = 0
+		}
+		if c.telling != r.blocked() {
+			c.telling = r.blocked()
+			c.tellingSince = now
+		}
 		c.optional = false
 	}
 	datagrams, unlikely := 0, 0 // the latter are answers by a method that has just failed
@@ -199,7 +217,7 @@ func (s *station) beginRound(now time.Time) {
 		}
 	}
 	charge(s.rounds.budget, time.Duration(datagrams-unlikely)*s.airtime(pingSize), now)
-	s.rounds.end = now.Add(jitter(time.Second) + 3*time.Duration(datagrams)*s.airtime(pingSize))
+	s.rounds.end = now.Add(jitter(time.Second) + 3*time.Duration(datagrams)*s.likelyAirtime(pingSize))
 }
 
 func (s *station) ping(by method, to netip.AddrPort, asked []*route, now time.Time) {
@@ -212,16 +230,20 @@ func (s *station) ping(by method, to netip.AddrPort, asked []*route, now time.Ti
 }
 
 // endRound counts the misses. A check goes on until each method has worked or is blocked, and
-// the node has answered a ping that told it the result.
+// the node has answered a ping that told it the result, or until silentRounds in a row have no answer.
 func (s *station) endRound(r *route, now time.Time) {
 	c := &r.check
-	asked := c.asked
+	asked, answered := c.asked, c.answered
 	c.asked = 0
-	if c.answered == 0 {
+	c.answered = 0
+	if answered == 0 {
 		c.silent++
 		if c.running && c.silent < silentRounds {
 			c.due = now
 			return
+		}
+		if c.running {
+			c.givenUp = now
 		}
 		s.endCheck(r, now)
 		return
@@ -230,8 +252,6 @@ func (s *station) endRound(r *route, now time.Time) {
 	c.silent = 0
 	c.failures = 0
 	c.mutual = false
-	c.told = c.telling
-	c.toldAt = now
 	for i, m := range broadcastMethods {
 		if c.running && asked&m != 0 && c.worked&m == 0 {
 			r.misses[i] = min(r.misses[i]+1, blockedMisses)
@@ -284,8 +304,15 @@ func (s *station) hearAnswer(p *peer, id uint32, now time.Time) bool {
 		return ok
 	}
 	r.addr, r.heard = p.addr, now
+	if ping.at.Before(r.check.givenUp) {
+		r.resume(now)
+	}
 	r.check.answered |= ping.by
 	r.check.worked |= ping.by
+	if !ping.at.Before(r.check.tellingSince) {
+		r.check.told = r.check.telling
+		r.check.toldAt = now
+	}
 	if i := slices.Index(broadcastMethods[:], ping.by); i >= 0 {
 		r.misses[i] = 0
 	}

@@ -2,6 +2,7 @@ package radio
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
@@ -295,6 +296,120 @@ func TestAnInterruptedCheckContinues(t *testing.T) {
 		await("the end of the check", func(r *route) bool { return !r.check.running })
 		a.set(func() { a.drops = onlyUnicast })
 		await("both methods blocked", func(r *route) bool { return r.blocked() == byBroadcast })
+	})
+}
+
+// awaitBlocked waits until a host's own check has ended with a result for another host.
+func (h *host) awaitBlocked(o *host, want method, limit time.Duration) {
+	h.air.t.Helper()
+	h.air.await("the end of the check", limit, func(*host) (done bool) {
+		h.each(func(s *station) {
+			r := s.routes[o.cfg.Self]
+			done = !r.check.running && r.check.givenUp.IsZero() && !r.undecided() && r.blocked() == want
+		})
+		return done
+	})
+}
+
+func TestLateAnswersResumeACheck(t *testing.T) {
+	faults := map[method]filter{
+		0:           nil,
+		byMulticast: func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() },
+		byBroadcast: func(_, to int, dst netip.Addr) bool { return to == 3 && dst != addrOf(3) },
+	}
+	// Each of these runs after the check has been planned.
+	conditions := map[string]func(h, far *host){
+		"idle": func(_, _ *host) {},
+		"backlog": func(h, _ *host) {
+			h.air.observe(Observation{RateBps: 32_000, QueueDelay: 2 * backlogDelay, LoadPercent: 100})
+		},
+		"no neighbours": func(h, _ *host) {
+			for _, o := range h.air.hosts[1:] {
+				h.Channels()[0].Contact(o.cfg.Self, false)
+			}
+		},
+		"more urgent messages": func(h, far *host) {
+			for range 20 {
+				time.Sleep(time.Second)
+				h.doubt(far)
+			}
+		},
+	}
+	for want, drops := range faults {
+		for name, condition := range conditions {
+			for _, roundTrip := range []time.Duration{6 * time.Second, 10 * time.Second, 20 * time.Second} {
+				t.Run(fmt.Sprintf("blocked %02b, %s, %v", want, name, roundTrip), func(t *testing.T) {
+					withUnit(t, 0, func(t *testing.T, a *air) {
+						a.set(func() { a.drops, a.delay = drops, roundTrip/2 })
+						h, far := a.hosts[0], a.hosts[3]
+						h.doubt(far)
+						condition(h, far)
+						h.awaitBlocked(far, want, 10*backlogPause)
+						time.Sleep(pingLife) // the remaining answers must not start it again
+						h.awaitBlocked(far, want, 0)
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestALateAnswerDoesNotConfirmALaterResult(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		noMulticast := func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() }
+		a.set(func() { a.drops, a.delay = noMulticast, 3*time.Second })
+		a.observe(Observation{RateBps: 32_000, QueueDelay: 2 * backlogDelay, LoadPercent: 100})
+		h, far := a.hosts[0], a.hosts[3]
+		h.doubt(far)
+		a.await("the verdict", 10*backlogPause, func(*host) bool { return !noBlocks(h) })
+		a.set(func() { a.drops = func(_, to int, _ netip.Addr) bool { return to == 3 } })
+		time.Sleep(backlogPause + pingLife/2) // the first round that states the result is lost
+		a.set(func() { a.drops = noMulticast })
+		a.await("the far node's report", backlogPause, func(*host) bool { return !noBlocks(far) })
+	})
+}
+
+func TestARecheckStatesAResultThatWasLost(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		noMulticast := func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() }
+		h, far := a.hosts[0], a.hosts[3]
+		a.set(func() { a.drops = noMulticast })
+		h.doubt(far)
+		a.await("three misses", time.Minute, func(*host) (last bool) {
+			h.each(func(s *station) {
+				r := s.routes[far.cfg.Self]
+				last = r.missed(blockedMisses-1) != 0 && r.check.answered != 0
+			})
+			return last
+		})
+		a.set(func() { a.drops = func(_, to int, _ netip.Addr) bool { return to == 3 } })
+		time.Sleep(10 * time.Second) // the rounds that state the result are lost
+		if noBlocks(h) || !noBlocks(far) {
+			t.Fatalf("blocks = %+v and %+v, want a result that only the first node knows", h.Status()[0].Blocks, far.Status()[0].Blocks)
+		}
+		a.set(func() { a.drops = noMulticast })
+		a.await("the far node's report", 30*time.Second, func(*host) bool { return !noBlocks(far) })
+	})
+}
+
+// A node that has heard no broadcast for a while has measured too low a rate.
+func TestChecksFollowTheRateOfTheBroadcastLink(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() { a.drops = func(_, to int, dst netip.Addr) bool { return dst != addrOf(to) } })
+		h := a.hosts[0]
+		var latestStart time.Duration
+		h.each(func(s *station) {
+			s.survey.rate = 32_000 / fasterFactor
+			s.observed = Observation{RateBps: 32_000}
+			for range 100 {
+				latestStart = max(latestStart, time.Until(s.checkStart(time.Now())))
+			}
+		})
+		if latestStart > 5*time.Second {
+			t.Errorf("a check begins after %v, want at most 5 s", latestStart)
+		}
+		h.Channels()[0].Check([]identity.NodeID{a.hosts[1].id(), a.hosts[2].id(), a.hosts[3].id()})
+		h.awaitBlocked(a.hosts[3], byBroadcast, 20*time.Second)
 	})
 }
 
