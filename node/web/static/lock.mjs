@@ -28,12 +28,14 @@ export function watch({ lock_in_s: seconds }, onover) {
   const interval = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, limit / 10));
   // The time until which another window keeps the session open.
   let activeUntil = 0;
-  checkIdle = async () => {
+  const check = async () => {
+    if (checkIdle !== check) return; // two checks that overlap leave a timer behind
     clearTimeout(timer);
     if (!isTold() || (idle() >= limit && Date.now() >= activeUntil)) {
       try {
         activeUntil = Date.now() + (await api.session()).lock_in_s * 1000;
       } catch (e) {
+        if (checkIdle !== check) return; // the failure concerns an earlier session
         const sessionEnded = e instanceof api.ApiError && Reflect.get(e, 'status') === 401;
         if (sessionEnded || idle() >= limit) {
           onover({ left: !sessionEnded });
@@ -41,8 +43,9 @@ export function watch({ lock_in_s: seconds }, onover) {
         }
       }
     }
-    timer = setTimeout(checkIdle, interval);
+    if (checkIdle === check) timer = setTimeout(check, interval);
   };
+  checkIdle = check;
   timer = setTimeout(checkIdle, interval);
 }
 
