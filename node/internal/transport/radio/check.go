@@ -61,7 +61,8 @@ type sentPing struct {
 	at time.Time
 }
 
-// doubt starts a check as soon as the last one allows.
+// doubt starts a check as soon as the last one allows. It drops a recheck in progress, which
+// tries fewer methods and must not pass for the first round.
 func (r *route) doubt(at time.Time, mutual bool) {
 	c := &r.check
 	at = later(at, c.rest)
@@ -75,6 +76,7 @@ func (r *route) doubt(at time.Time, mutual bool) {
 	c.mutual = mutual
 	c.silent = 0
 	c.worked = 0
+	c.asked = 0
 	c.answered = 0
 	c.pause = 0
 }

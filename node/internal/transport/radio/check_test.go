@@ -148,6 +148,28 @@ func TestSubnetBroadcastStopsAfterMulticastHasReturned(t *testing.T) {
 	})
 }
 
+// The ping of a recheck tries only the failed methods, and does not ask for the other direction.
+func TestARecheckInProgressDoesNotReplaceACheck(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		h, far := a.hosts[0], a.hosts[3]
+		a.set(func() {
+			a.drops = func(from, to int, dst netip.Addr) bool { return from == 0 && to == 3 && dst.IsMulticast() }
+		})
+		h.doubt(far)
+		time.Sleep(10 * time.Minute)
+		h.awaitRoute(far, 3*time.Minute, "the end of a round", func(r *route) bool { return r.check.asked == 0 })
+		a.set(func() {
+			a.drops = func(from, to int, dst netip.Addr) bool {
+				return from == 0 && to == 3 && isSubnet(dst) || from == 3 && to == 0 && dst.IsMulticast()
+			}
+		})
+		h.awaitRoute(far, 3*time.Minute, "a recheck", func(r *route) bool { return r.check.asked != 0 })
+		h.doubt(far)
+		h.awaitBlocked(far, bySubnet, 25*time.Second)
+		far.awaitBlocked(h, byMulticast, 25*time.Second)
+	})
+}
+
 func TestNodesWithDifferentFaultsGetBothMethods(t *testing.T) {
 	withUnit(t, 0, func(t *testing.T, a *air) {
 		a.set(func() {
@@ -280,23 +302,27 @@ func TestAnInterruptedCheckContinues(t *testing.T) {
 	withUnit(t, 0, func(t *testing.T, a *air) {
 		onlyUnicast := func(_, to int, dst netip.Addr) bool { return to == 3 && dst != addrOf(3) }
 		h, deaf := a.hosts[0], a.hosts[3]
-		await := func(what string, holds func(*route) bool) {
-			t.Helper()
-			for done, began := false, time.Now(); !done; time.Sleep(100 * time.Millisecond) {
-				h.each(func(s *station) { done = holds(s.routes[deaf.cfg.Self]) })
-				if time.Since(began) > time.Minute {
-					t.Fatalf("got the blocks %+v after a minute, want %s", h.Status()[0].Blocks, what)
-				}
-			}
-		}
 		a.set(func() { a.drops = onlyUnicast })
 		h.doubt(deaf)
-		await("a first miss", (*route).undecided)
+		h.awaitRoute(deaf, time.Minute, "a first miss", (*route).undecided)
 		a.set(func() { a.drops = func(from, to int, _ netip.Addr) bool { return from == 3 || to == 3 } })
-		await("the end of the check", func(r *route) bool { return !r.check.running })
+		h.awaitRoute(deaf, time.Minute, "the end of the check", func(r *route) bool { return !r.check.running })
 		a.set(func() { a.drops = onlyUnicast })
-		await("both methods blocked", func(r *route) bool { return r.blocked() == byBroadcast })
+		h.awaitRoute(deaf, time.Minute, "both methods blocked", func(r *route) bool { return r.blocked() == byBroadcast })
 	})
+}
+
+// awaitRoute waits for a state of a host's route to another. It looks more often than a ping is answered.
+func (h *host) awaitRoute(o *host, limit time.Duration, what string, holds func(*route) bool) {
+	h.air.t.Helper()
+	for began := time.Now(); time.Since(began) <= limit; time.Sleep(20 * time.Millisecond) {
+		var done bool
+		h.each(func(s *station) { done = holds(s.routes[o.cfg.Self]) })
+		if done {
+			return
+		}
+	}
+	h.air.t.Fatalf("got the blocks %+v after %v, want %s", h.Status()[0].Blocks, limit, what)
 }
 
 // awaitBlocked waits until a host's own check has ended with a result for another host.
