@@ -23,7 +23,8 @@ func TestTracksAndAlertsGetTheNodesTime(t *testing.T) {
 		r := new(room)
 		f, n := r.feed(t, "udp://127.0.0.1?mesh=30")
 		f.Node = fastNode{n}
-		o := f.newOutlet(nil)
+		o := f.newOutlet()
+		o.open(nil)
 		running(t, o.run)
 		o.prepareExport(Word{Event: stream.Now("help", "b-a-o-tbl", time.Minute)}) // dated before a step
 		for range 3 {
@@ -71,7 +72,8 @@ func TestMarkersOfASlowFeedGetTheNodesTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := new(room)
 		f, _ := r.feed(t, "udp://127.0.0.1?mesh=60")
-		o := f.newOutlet(nil)
+		o := f.newOutlet()
+		o.open(nil)
 		o.emergencies = o.newEmergencies()
 		running(t, o.run)
 		age := func(e cot.Event) time.Duration {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestACancellationAtTheServerDoesNotClaimItsUID(t *testing.T) {
-	o := (&Feed{Spec: Spec{Rate: 1}, Node: &node{room: new(room)}}).newOutlet(nil)
+	o := (&Feed{Spec: Spec{Rate: 1}, Node: &node{room: new(room)}}).newOutlet()
 	sos := stream.Now("sos", "b-a-o-tbl", time.Minute)
 	for _, kind := range []string{sos.Type, cancelType} {
 		o.noteImported(&job{Event: stream.Now(sos.UID, kind, time.Minute)})
@@ -28,7 +28,7 @@ func (n identifiedNode) ID() string { return n.id }
 func TestFeedsOfOneNameAtTwoNodesAreDifferentSources(t *testing.T) {
 	sourceAt := func(id string) string {
 		f := &Feed{Spec: Spec{Name: "hq", Rate: 1}, Node: identifiedNode{&node{room: new(room)}, id}}
-		e := f.newOutlet(nil).newEmergencies().Hear(stream.Now("sos", "b-a-o-tbl", time.Minute))
+		e := f.newOutlet().newEmergencies().Hear(stream.Now("sos", "b-a-o-tbl", time.Minute))
 		return e.Find("__server").Attr("id")
 	}
 	first, restarted, second := sourceAt("a"), sourceAt("a"), sourceAt("b")

@@ -42,7 +42,7 @@ func TestAlertWakesItsRepetition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), 72*time.Second)
 		defer stop()
-		o := (&Feed{Spec: Spec{Rate: 1}, Node: &node{room: new(room)}}).newOutlet(nil)
+		o := (&Feed{Spec: Spec{Rate: 1}, Node: &node{room: new(room)}}).newOutlet()
 		began := time.Now()
 		time.AfterFunc(61*time.Second, func() { o.prepareExport(Word{Event: stream.Now("sos", "b-a-o-tbl", time.Minute)}) })
 		var got []float64

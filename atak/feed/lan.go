@@ -89,12 +89,12 @@ type held struct {
 }
 
 func (f *Feed) newLAN(send func(netip.AddrPort, []byte) error) *lan {
-	l := &lan{send: send, self: digest(rand.Uint64()), wake: make(chan struct{}, 1), peers: make(map[digest]peer), clients: make(map[digest]dated[digest])}
+	l := &lan{outlet: f.newOutlet(), send: send, self: digest(rand.Uint64()), wake: make(chan struct{}, 1), peers: make(map[digest]peer), clients: make(map[digest]dated[digest])}
 	l.claimed.lifetime = memoryTime
 	l.chatsOnLAN.lifetime = memoryTime
 	l.present.lifetime = deviceTime
 	l.deviceAt.lifetime = deviceTime
-	l.outlet = f.newOutlet(func(w Word) { l.hold(held{job: job{Event: w.Event, group: w.Group, size: 1 << 10}, from: w.From}) })
+	l.open(func(w Word) { l.hold(held{job: job{Event: w.Event, group: w.Group, size: 1 << 10}, from: w.From}) })
 	return l
 }
 

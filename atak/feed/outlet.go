@@ -40,25 +40,30 @@ type heard struct {
 	raised  bool // it was an active alert
 }
 
-// newOutlet opens the feed's group as the node's gateway user. onEvent is called with each of
-// the group's events that a policy allows to be exported.
-func (f *Feed) newOutlet(onEvent func(Word)) *outlet {
-	o := &outlet{out: newLane(time.Second/time.Duration(f.Rate), f.Rate), alerts: make(map[string]job)}
+// newOutlet returns an outlet that has no group until open is called.
+func (f *Feed) newOutlet() *outlet {
+	o := &outlet{intake: f.newIntake(nil), out: newLane(time.Second/time.Duration(f.Rate), f.Rate), alerts: make(map[string]job)}
 	o.heard.lifetime = memoryTime
 	o.quotes.lifetime = memoryTime
 	o.sent.lifetime = memoryTime
+	return o
+}
+
+// open opens the feed's group as the node's gateway user. onEvent is called with each of the
+// group's events that a policy allows to be exported. That can happen before open returns, so
+// onEvent must not use o.group or anything that is set later.
+func (o *outlet) open(onEvent func(Word)) {
 	hear := func(w Word) {
 		if w.Clear {
 			onEvent(w)
-		} else if f.Connection == nil && !o.wasImported(&w.Event) {
-			f.Losses.Add(kindOf(&w.Event), stream.Forbidden, 1)
+		} else if o.Connection == nil && !o.wasImported(&w.Event) {
+			o.Losses.Add(kindOf(&w.Event), stream.Forbidden, 1)
 		}
 	}
-	if !f.Out {
+	if !o.Out {
 		hear = nil
 	}
-	o.intake = f.newIntake(f.Node.Gateway(f.Group, hear))
-	return o
+	o.group = o.Node.Gateway(o.Group, hear)
 }
 
 // skewSpread is how far two nodes' conversions of one event may differ.

@@ -29,8 +29,8 @@ const dialTime = 20 * time.Second
 // upstream runs the feed as a client of another TAK server. The feed's outlet imports and
 // exports the events. Exports wait in memory while the server is unreachable.
 func (f *Feed) upstream(ctx context.Context) {
-	var o *outlet
-	o = f.newOutlet(func(w Word) {
+	o := f.newOutlet()
+	o.open(func(w Word) {
 		if j, ok := o.prepareExport(w); ok {
 			o.export(j, false)
 		}
